@@ -3,7 +3,7 @@ namespace RaftStore.Node;
 /// <summary>The result of a membership change, a leadership transfer or a repair. The numbers are part of the wire format.</summary>
 public enum AdminResult
 {
-    /// <summary>Done, and committed by a majority.</summary>
+    /// <summary>The change was made, and a majority has committed it.</summary>
     Done = 0,
 
     /// <summary>There was nothing to do.</summary>
@@ -12,7 +12,7 @@ public enum AdminResult
     /// <summary>No leader was found in time, or an earlier change did not finish in time. Nothing was changed.</summary>
     TimedOut = 2,
 
-    /// <summary>The outcome is unknown: the change may have been made, or may still be.</summary>
+    /// <summary>The outcome is unknown: the change may have been made, or may still be made later.</summary>
     Unknown = 3,
 
     /// <summary>Too many requests are waiting. Nothing was changed.</summary>
@@ -21,13 +21,13 @@ public enum AdminResult
     /// <summary>There is no such member.</summary>
     NoSuchMember = 5,
 
-    /// <summary>Another member, <see cref="AdminOutcome.Member"/>, has that name or peer address.</summary>
+    /// <summary>Another member, <see cref="AdminOutcome.Member"/>, has the requested name or peer address.</summary>
     NameOrAddressTaken = 6,
 
-    /// <summary>Another data directory has claimed that member's id.</summary>
+    /// <summary>Another data directory has claimed the member's id.</summary>
     ClaimedByAnother = 7,
 
-    /// <summary>The member already has a vote.</summary>
+    /// <summary>The member is already a voter.</summary>
     NotALearner = 8,
 
     /// <summary>The learner is too far behind, or does not respond.</summary>
@@ -42,22 +42,22 @@ public enum AdminResult
     /// <summary>The cluster has the maximum number of members.</summary>
     TooManyMembers = 12,
 
-    /// <summary>The target of a transfer is not another voter, or there is no other voter.</summary>
+    /// <summary>The target of the leadership transfer is not another voter, or there is no other voter.</summary>
     NoSuchVoter = 13,
 
-    /// <summary>The target of a transfer is too far behind, or does not respond.</summary>
+    /// <summary>The target of the leadership transfer is too far behind, or does not respond.</summary>
     Lagging = 14,
 
     /// <summary>The target did not take over within an election timeout, and the old leader still leads.</summary>
     TransferFailed = 15,
 
-    /// <summary>The state to repair is not known to be wrong.</summary>
+    /// <summary>The member is not quarantined, so there is nothing to repair.</summary>
     NotQuarantined = 16,
 
     /// <summary>The repair is in progress; <see cref="AdminOutcome.Repair"/> has the progress.</summary>
     Repairing = 17,
 
-    /// <summary>The state to trust differs from a majority's.</summary>
+    /// <summary>The member's state cannot be trusted, because it differs from the state of a majority.</summary>
     MajorityDiffers = 18,
 
     /// <summary>The cluster has had no leader for so long that the caller should try another node. Nothing was changed. This value is never sent on the

@@ -7,7 +7,7 @@ public sealed record ClusterView(bool FromLeader, NodeId Leader, long Term, long
 /// <summary>One member of a <see cref="ClusterView"/>; -1 means unknown.</summary>
 /// <param name="IsVoter">False for a learner.</param>
 /// <param name="IsCaughtUp">For a learner: whether the leader could promote it now.</param>
-/// <param name="Snapshot">Progress of the snapshot that the leader is sending it; null if there is none.</param>
+/// <param name="Snapshot">Progress of the snapshot that the leader is sending to this member; null if there is none.</param>
 public sealed record ClusterMemberView(
     Member Member, bool IsVoter, bool IsCaughtUp, long MatchIndex, long AppliedIndex, long LastContactMs, SnapshotTransfer? Snapshot = null)
 {

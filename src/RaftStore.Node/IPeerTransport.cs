@@ -1,9 +1,9 @@
 namespace RaftStore.Node;
 
-/// <summary>The three connections to a peer. Traffic on one never waits for traffic on another.</summary>
+/// <summary>The three connections to a peer. Traffic on one connection never waits for traffic on another.</summary>
 public enum PeerChannel
 {
-    /// <summary>Heartbeats, votes, read confirmations, acknowledgements. Small and urgent.</summary>
+    /// <summary>Small, urgent messages: heartbeats, votes, read confirmations and acknowledgements.</summary>
     Control = 0,
 
     /// <summary>AppendEntries, forwarded requests and their results.</summary>
@@ -26,7 +26,7 @@ public interface IPeerTransport
     void Follow(Configuration configuration);
 }
 
-/// <summary>One frame: a head encoded for it, and sealed batches that are sent without being copied.</summary>
+/// <summary>One frame: an encoded head, followed by sealed batches that are sent without being copied.</summary>
 /// <param name="Head">The start of the frame, with its length and checksum. The checksum covers only the head, because each batch has its own.</param>
 /// <param name="Batches">What follows the head; usually empty.</param>
 public readonly record struct PeerFrame(ReadOnlyMemory<byte> Head, System.Collections.Immutable.ImmutableArray<EntryBatch> Batches)

@@ -10,6 +10,6 @@ public interface IProcessTuning
 
     /// <summary>Called four times a second on the thread pool, one call at a time. It must not throw.</summary>
     /// <param name="idleCores">The average number of idle cores since the last call; 0 if the system does not report it.</param>
-    /// <param name="requests">About how many requests are pending now.</param>
+    /// <param name="requests">The approximate number of pending requests.</param>
     void OnLoadSampled(double idleCores, int requests);
 }

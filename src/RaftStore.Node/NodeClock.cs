@@ -2,8 +2,8 @@ using System.Diagnostics;
 
 namespace RaftStore.Node;
 
-/// <summary>A node's clock: monotonic milliseconds, normally as fast as the machine's. All of a node's deadlines are times on this clock. Any thread may read
-/// it.</summary>
+/// <summary>A node's clock: monotonic milliseconds, normally at the speed of the machine's clock. All of a node's deadlines are times on this clock. Any thread
+/// may read it.</summary>
 public sealed class NodeClock
 {
     /// <summary>The lowest and the highest allowed <see cref="Factor"/>.</summary>

@@ -13,7 +13,7 @@ namespace RaftStore.Node;
 /// <param name="FramesSent">Frames passed to the transport.</param>
 /// <param name="FramesDropped">Frames dropped because a connection or the input queue was full.</param>
 /// <param name="FramesRefused">Frames that were malformed or not from a member.</param>
-/// <param name="AppendsDropped">AppendEntries refused because this node's disk was full or too much was waiting to be applied.</param>
+/// <param name="AppendsDropped">AppendEntries refused because this node's disk was full or too many entries were waiting to be applied.</param>
 /// <param name="Campaigns">Elections that this node started.</param>
 /// <param name="LeaderChanges">How often the known leader changed, or was lost.</param>
 /// <param name="SnapshotsTaken">Snapshots written.</param>

@@ -6,13 +6,13 @@ public sealed record NodeOptions
     /// <summary>The options of the Raft core: node id, timeouts and replication limits.</summary>
     public required RaftOptions Raft { get; init; }
 
-    /// <summary>The cluster. Messages from another one are dropped.</summary>
+    /// <summary>The id of this node's cluster. Messages from other clusters are dropped.</summary>
     public required ClusterId Cluster { get; init; }
 
-    /// <summary>The Raft group. Messages from another one are refused.</summary>
+    /// <summary>This node's Raft group. Messages from other groups are refused.</summary>
     public GroupId Group { get; init; }
 
-    /// <summary>The newest rules that this node offers to the cluster. Tests lower it to stand in for an older build.</summary>
+    /// <summary>The newest rules version that this node offers to the cluster. Tests lower it to simulate an older build.</summary>
     public RulesVersion MaxRulesVersion { get; init; } = RulesVersion.Latest;
 
     /// <summary>Maximum bytes of proposals and reads that may wait for the event loop. Further ones are refused.</summary>
@@ -21,25 +21,25 @@ public sealed record NodeOptions
     /// <summary>Maximum number of callers that may wait. Further ones are refused.</summary>
     public int MaxWaiters { get; init; } = 100_000;
 
-    /// <summary>A snapshot is taken once the log is longer than this and than the last snapshot, in bytes.</summary>
+    /// <summary>A snapshot is taken once the log is longer than both this many bytes and the last snapshot.</summary>
     public long SnapshotLogBytes { get; init; } = 256L << 20;
 
-    /// <summary>A snapshot is also taken once replaying the log would take more <see cref="KvStore.Steps"/> than this, and than half the number of versions.
-    /// A step takes a few times as long as loading a version, and a short entry may have millions. During a burst of writes the limit is four
-    /// times as high.</summary>
+    /// <summary>A snapshot is also taken once the <see cref="KvStore.Steps"/> needed to replay the log exceed both this limit and half the number of versions.
+    /// A step takes a few times as long as loading a version, and one short entry may take millions of steps. During a burst of writes the limit is four times
+    /// as high.</summary>
     public long SnapshotSteps { get; init; } = 400_000;
 
-    /// <summary>The largest quota that this node has memory for, in bytes; 0 if it takes no part in choosing the cluster's.</summary>
+    /// <summary>The largest quota that this node has memory for, in bytes; 0 if this node does not influence the cluster's quota.</summary>
     public long MemoryQuotaBytes { get; init; }
 
     /// <summary>The store's memory limit in bytes. Above it, applying waits until dropped versions are reclaimed.</summary>
     public long MaxStoreBytes { get; init; } = long.MaxValue;
 
-    /// <summary>The size of a snapshot chunk on the wire, in bytes. It is small enough to stay off the large-object heap, which only a full
-    /// collection frees: the leader allocates one for every chunk.</summary>
+    /// <summary>The size of a snapshot chunk on the wire, in bytes. The leader allocates a buffer for every chunk, so chunks must stay off the large-object
+    /// heap, which only a full collection frees.</summary>
     public int SnapshotChunkBytes { get; init; } = 64 << 10;
 
-    /// <summary>Maximum snapshot bytes to read or write per second, so that disk and processor have time for writes.</summary>
+    /// <summary>The maximum snapshot bytes to read or write per second. The throttle leaves disk and CPU capacity for client writes.</summary>
     public long SnapshotBytesPerSecond { get; init; } = 64L << 20;
 
     /// <summary>On a full disk, puts are refused once the log has fewer free bytes than this. The reserve is for deletions, compactions and settings. A

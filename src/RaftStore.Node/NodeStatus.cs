@@ -43,7 +43,7 @@ public sealed record NodeStatus
     /// reads.</summary>
     public required long FreshAsOfMs { get; init; }
 
-    /// <summary>How long a log write with its sync took, over the last 1,024 of them.</summary>
+    /// <summary>How long the last 1,024 log writes took, including their syncs.</summary>
     public required SyncLatency SyncLatency { get; init; }
 
     /// <summary>Why this node is quarantined; null unless its state is known to be wrong.</summary>
@@ -55,7 +55,7 @@ public sealed record NodeStatus
     /// <summary>The last snapshot that was found damaged on this node's disk and is being replaced; null if there was none.</summary>
     public DamagedSnapshot? DamagedSnapshot { get; init; }
 
-    /// <summary>Where this node's log was last found damaged on disk, in a part that a snapshot replaces; null if it was not.</summary>
+    /// <summary>Where this node's log was last found damaged on disk, in a part that a snapshot replaces; null if no damage was found.</summary>
     public DamagedLog? DamagedLog { get; init; }
 
     /// <summary>The snapshot that is being loaded; null if this node has a state.</summary>
@@ -64,8 +64,8 @@ public sealed record NodeStatus
     /// <summary>The progress of this node's repair.</summary>
     public RepairStatus Repair { get; init; }
 
-    /// <summary>Bytes of the log not applied yet. Above <see cref="RaftOptions.MaxUnappliedBytes"/>, new proposals are refused. It is refreshed only when
-    /// another field changes, which happens at least once per heartbeat while there is a leader.</summary>
+    /// <summary>Bytes of the log not applied yet. Above <see cref="RaftOptions.MaxUnappliedBytes"/>, new proposals are refused. This value is refreshed only
+    /// when another field changes, which happens at least once per heartbeat while there is a leader.</summary>
     public required long UnappliedBytes { get; init; }
 
     /// <summary>Bytes of the log in memory, applied or not. It is updated like <see cref="UnappliedBytes"/>.</summary>
@@ -95,8 +95,8 @@ public sealed record RefusedSnapshot(NodeId Sender, EntryId LastIncluded, string
 /// <param name="Reason">The file, and what is wrong with it.</param>
 public sealed record DamagedSnapshot(EntryId LastIncluded, string Reason);
 
-/// <summary>A part of this node's log that was found damaged on disk while it was read for a follower. Everything in it is applied, so a snapshot replaces
-/// it.</summary>
+/// <summary>A part of this node's log that was found damaged on disk while it was read for a follower. All its entries are already applied, so a snapshot
+/// replaces that part.</summary>
 /// <param name="BeforeIndex">The damage is somewhere before this entry.</param>
 /// <param name="Reason">The file, and what is wrong with it.</param>
 public sealed record DamagedLog(long BeforeIndex, string Reason);
@@ -109,15 +109,15 @@ public sealed record DiskShortage(long FreeBytes, long NeededBytes);
 /// <summary>Duration of a log write with its sync, in microseconds.</summary>
 public readonly record struct SyncLatency(long P50Microseconds, long P99Microseconds, long MaxMicroseconds);
 
-/// <summary>Why a node's state is known to differ from the others'.</summary>
+/// <summary>Why a node's state is known to differ from the other members' states.</summary>
 /// <param name="Index">The applied index at which the hashes were compared.</param>
 /// <param name="OwnHash">The hash of this node's state.</param>
-/// <param name="OtherHash">The hash of a majority's states or, without a majority, of one other member's.</param>
+/// <param name="OtherHash">The hash that a majority agrees on or, without a majority, the hash of one other member.</param>
 /// <param name="HasMajority">False if no majority agreed, so that it is unknown which state is right.</param>
 public sealed record DivergenceReport(long Index, string OwnHash, string OtherHash, bool HasMajority);
 
-/// <summary>The progress of loading a snapshot. The old state is dropped first, so that memory holds only one. Until the snapshot is loaded, the node serves no
-/// data and does not lead.</summary>
+/// <summary>The progress of loading a snapshot. The old state is dropped first, so that memory holds only one state. Until the snapshot is loaded, the node
+/// serves no data and does not lead.</summary>
 /// <param name="LastIncluded">The last entry in the snapshot.</param>
 /// <param name="LoadedBytes">Bytes of the snapshot loaded so far.</param>
 /// <param name="LengthBytes">The snapshot's length in bytes.</param>

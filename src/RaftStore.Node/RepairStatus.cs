@@ -6,7 +6,7 @@ public enum RepairStage
     /// <summary>There is no repair.</summary>
     None,
 
-    /// <summary>Waiting for the leader's state, or for a leader.</summary>
+    /// <summary>The node is waiting for the leader's snapshot, or for a leader to be elected.</summary>
     Waiting,
 
     /// <summary>Receiving the leader's snapshot.</summary>
@@ -20,7 +20,7 @@ public enum RepairStage
 }
 
 /// <summary>The progress of a repair.</summary>
-/// <param name="Index">The last entry in the snapshot being received, or received last; 0 before the first.</param>
+/// <param name="Index">The last index of the snapshot that is being received or was received last; 0 if no snapshot has arrived yet.</param>
 /// <param name="ReceivedBytes">Bytes of the snapshot received so far.</param>
 /// <param name="LengthBytes">The snapshot's length in bytes; 0 if unknown.</param>
 public readonly record struct RepairStatus(RepairStage Stage, long Index, long ReceivedBytes, long LengthBytes);

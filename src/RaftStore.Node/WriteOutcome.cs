@@ -9,7 +9,7 @@ public enum WriteCertainty
     /// <summary>The write was not applied, and never will be.</summary>
     NotApplied,
 
-    /// <summary>The write may have been applied, or may still be.</summary>
+    /// <summary>The write may have been applied, or may still be applied later.</summary>
     Unknown,
 }
 
@@ -19,7 +19,7 @@ public enum RefusalReason
     /// <summary>The request was not refused.</summary>
     None,
 
-    /// <summary>There is no known leader, or the known one no longer leads.</summary>
+    /// <summary>There is no known leader, or the known leader no longer leads.</summary>
     NoLeader,
 
     /// <summary>A queue or table is full.</summary>
@@ -28,16 +28,16 @@ public enum RefusalReason
     /// <summary>The disk is full.</summary>
     DiskFull,
 
-    /// <summary>The leader is short of memory, and the command would need more.</summary>
+    /// <summary>The leader is short of memory, and the command would need more memory.</summary>
     LowOnMemory,
 
     /// <summary>The node is shutting down.</summary>
     ShuttingDown,
 
-    /// <summary>This node's state differs from the others'.</summary>
+    /// <summary>This node's state differs from the other members' states.</summary>
     Diverged,
 
-    /// <summary>This node is loading a snapshot and has no state until then.</summary>
+    /// <summary>This node is loading a snapshot and has no state until loading finishes.</summary>
     Loading,
 
     /// <summary>The deadline passed.</summary>
@@ -46,7 +46,7 @@ public enum RefusalReason
     /// <summary>The command exceeds the quota of the node that received it. The server checks this before the replica sees the command.</summary>
     NodeQuota,
 
-    /// <summary>The command needs a newer rules version than all members are known to support. The server checks this, too.</summary>
+    /// <summary>The command needs a rules version that not all members are known to support. The server checks this before proposing.</summary>
     OldRules,
 }
 

@@ -5,7 +5,7 @@ namespace RaftStore.Node.Codec;
 /// <param name="Term">The sender's term, unless the message type says otherwise.</param>
 internal readonly record struct Envelope(ClusterId Cluster, NodeId From, NodeId To, long Term)
 {
-    /// <summary>The group of both nodes, which is in the frame's header.</summary>
+    /// <summary>The Raft group of the sender and the receiver. It is stored in the frame's header.</summary>
     public GroupId Group { get; init; }
 
     /// <summary>The envelope's length in bytes.</summary>

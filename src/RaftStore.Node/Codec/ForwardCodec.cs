@@ -5,7 +5,7 @@ namespace RaftStore.Node.Codec;
 /// <summary>Encodes and decodes forwarded commands and their results, many in a frame.</summary>
 internal static class ForwardCodec
 {
-    /// <summary>The maximum size of a frame with several commands or results, in bytes. A larger one gets its own frame.</summary>
+    /// <summary>The maximum size of a frame with several commands or results, in bytes. A larger command or result gets its own frame.</summary>
     public const int FrameBytes = 256 << 10;
 
     /// <summary>The longest command that fits into a batch, and so into the log.</summary>
@@ -55,7 +55,7 @@ internal static class ForwardCodec
     }
 
     /// <summary>Encodes results.</summary>
-    /// <param name="kind"><see cref="FrameKind.ForwardQueryResponse"/> if they are sent again.</param>
+    /// <param name="kind"><see cref="FrameKind.ForwardQueryResponse"/> if the results are being resent.</param>
     /// <param name="appliedIndex">See <see cref="ForwardResponse.AppliedIndex"/>.</param>
     public static PeerFrame Encode(
         Envelope envelope, ReadOnlySpan<ForwardedResult> results, FrameKind kind = FrameKind.ForwardResponse, long appliedIndex = 0)

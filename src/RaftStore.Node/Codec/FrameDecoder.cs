@@ -5,13 +5,13 @@ namespace RaftStore.Node.Codec;
 
 /// <summary>Decodes and validates frames. Every message that it returns is well-formed, comes from the peer that it names, and is addressed to this node.
 /// Lengths are checked before anything is allocated, and no input makes it throw.</summary>
-/// <param name="cluster">This node's cluster; frames from others are refused.</param>
+/// <param name="cluster">This node's cluster; frames from other clusters are refused.</param>
 /// <param name="group">This replica's group.</param>
 internal sealed class FrameDecoder(ClusterId cluster, NodeId self, GroupId group = default)
 {
     private const byte BodyVersion = 1;
 
-    /// <summary>The length of the smallest batch that can follow a head.</summary>
+    /// <summary>The length of the smallest batch that can follow a frame's head.</summary>
     private const int MinBatchBytes = EntryBatch.HeaderBytes + EntryBatch.EntryHeaderBytes;
 
     /// <summary>Decodes one frame. The message keeps the frame's memory.</summary>

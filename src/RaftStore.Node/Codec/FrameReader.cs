@@ -2,8 +2,8 @@ using System.Buffers.Binary;
 
 namespace RaftStore.Node.Codec;
 
-/// <summary>Reads the fields of a message in order. It never throws. Reading past the end, or a value out of range, sets <see cref="IsBroken"/> and
-/// returns zeros, and the decoder refuses the frame at its end.</summary>
+/// <summary>Reads the fields of a message in order. It never throws. Reading past the end, or a value out of range, sets <see cref="IsBroken"/> and returns
+/// zeros, and the decoder refuses the frame after reading all fields.</summary>
 internal ref struct FrameReader(ReadOnlyMemory<byte> message)
 {
     /// <summary>The largest index, term, time or offset accepted. Two such numbers can be added without an overflow.</summary>
@@ -12,10 +12,10 @@ internal ref struct FrameReader(ReadOnlyMemory<byte> message)
     private readonly ReadOnlyMemory<byte> _message = message;
     private int _position;
 
-    /// <summary>True if something did not fit or was out of range.</summary>
+    /// <summary>True if a read went past the end of the message, or a value was out of range.</summary>
     public bool IsBroken { get; private set; }
 
-    /// <summary>True if everything was read and valid.</summary>
+    /// <summary>True if the whole message has been read and all its fields were valid.</summary>
     public readonly bool IsComplete => !IsBroken && _position == _message.Length;
 
     /// <summary>Bytes not read yet.</summary>
@@ -58,7 +58,7 @@ internal ref struct FrameReader(ReadOnlyMemory<byte> message)
         return IsBroken ? 0 : value;
     }
 
-    /// <summary>Reads an index with its term. Index 0 must have term 0, and no other index may.</summary>
+    /// <summary>Reads an index with its term. The term must be 0 if and only if the index is 0.</summary>
     public EntryId Entry()
     {
         EntryId value = new(Number(), Number());

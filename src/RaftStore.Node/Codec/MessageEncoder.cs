@@ -5,7 +5,7 @@ namespace RaftStore.Node.Codec;
 /// <summary>Encodes messages into frames. Forwarded commands, their results and snapshot chunks have their own encoders.</summary>
 internal static class MessageEncoder
 {
-    /// <summary>Encodes a message, and says on which channel to send it.</summary>
+    /// <summary>Encodes a message, and returns the channel on which to send it.</summary>
     public static PeerFrame Encode(ClusterId cluster, Message message, out PeerChannel channel, GroupId group = default)
     {
         Envelope envelope = new(cluster, message.From, message.To, message.Term) { Group = group };

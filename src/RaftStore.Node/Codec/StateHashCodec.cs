@@ -3,7 +3,7 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Codec;
 
-/// <summary>Encodes state hashes: i64 index, u64 lower and u64 upper half of the hash, u32 its format, u8 whether a response is wanted.</summary>
+/// <summary>Encodes state hash reports: index (i64), lower and upper half of the hash (u64 each), hash format (u32), response wanted (u8).</summary>
 internal static class StateHashCodec
 {
     private const int MessageBytes = 29;

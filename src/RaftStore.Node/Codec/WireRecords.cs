@@ -2,7 +2,7 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Codec;
 
-/// <summary>Converts to and from the protobuf records, and checks what comes in.</summary>
+/// <summary>Converts to and from the protobuf records, and validates incoming records.</summary>
 internal static class WireRecords
 {
     public static MemberRecord ToRecord(Member member) => new()

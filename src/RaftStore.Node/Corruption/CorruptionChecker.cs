@@ -12,7 +12,7 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
     /// dozen bytes per second and member.</summary>
     private const int ReportMs = 1000;
 
-    /// <summary>How many of the newest indexes to remember: twice as many as a node records, because other members may be ahead of this one.</summary>
+    /// <summary>How many of the newest indexes to remember: twice as many as a node records, because other members may be ahead.</summary>
     private const int MaxIndexes = 2 * KvStore.MaxRecordedHashes;
 
     private readonly SortedDictionary<long, HashVotes> _votes = [];
@@ -178,7 +178,7 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
             return;
         }
 
-        // Corrupt members detect that by themselves. Until then they may report the same hash again, which is not a new dispute.
+        // Corrupt members detect their own corruption. Until the timeout they may report the same hash again, which must not start a new dispute.
         if (isOver)
         {
             _votes.Remove(index);

@@ -15,7 +15,7 @@ internal sealed class HashVotes
     public bool IsDisputed => Own is { } own && _hashes.Values.Any(hash => hash != own);
 
     /// <summary>Decides whether this node's state is corrupt. The hash of a majority of the members wins. After the timeout, a majority of three or more
-    /// responses is enough. Without a majority, every member that differs from another is quarantined.</summary>
+    /// responses is enough. Without a majority, every member whose hash differs from another member's is quarantined.</summary>
     /// <param name="isOver">True if the timeout for responses has passed.</param>
     /// <param name="verdict">Why this node's state is corrupt; null if it is not.</param>
     /// <returns>False if it is too early to decide.</returns>

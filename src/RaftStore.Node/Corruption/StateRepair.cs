@@ -5,21 +5,19 @@ using RaftStore.Node.Snapshots;
 namespace RaftStore.Node.Corruption;
 
 /// <summary>Persists the quarantine mark, and replaces a quarantined node's state with the leader's. Event loop only.</summary>
-/// <remarks>
-/// Once a repair begins, nothing is applied after the current batch. The leader's snapshot of that entry or a later one replaces the state, and applying
-/// resumes. The log, term and vote are never touched, so this node keeps acknowledging and voting. The request does not use <see cref="PeerRpc"/>, because its
-/// response is a snapshot of many chunks. It is repeated if the leader changes or no chunk arrives for a while. The mark is removed last, once the leader's
-/// snapshot is durable and loaded. A crash at any point leaves either the mark or a repaired state.
-/// </remarks>
+/// <remarks> Once a repair begins, nothing is applied after the current batch. The leader's snapshot of that batch's last entry or a later entry replaces the
+/// state, and applying resumes. The log, term and vote are never touched, so this node keeps acknowledging and voting. The request does not use
+/// <see cref="PeerRpc"/>, because its response is a snapshot of many chunks. The request is repeated if the leader changes or no chunk arrives for a while. The
+/// mark is removed last, once the leader's snapshot is durable and loaded. A crash at any point leaves either the mark or a repaired state. </remarks>
 internal sealed class StateRepair : LoopComponent
 {
     /// <summary>If no chunk arrives for this long, the request is repeated: it may have been lost, or the leader's disk may have been full.</summary>
     private const long RequestRetryMs = 5000;
 
-    /// <summary>If no chunk arrives for this long, the entries held back are applied, and a later snapshot is requested.</summary>
+    /// <summary>If no chunk arrives for this long, applying resumes and the repair restarts with a later snapshot.</summary>
     private const long RestartMs = 30_000;
 
-    /// <summary>How long to wait before writing the mark again if the disk was full.</summary>
+    /// <summary>How long to wait before writing the quarantine mark again if the disk was full.</summary>
     private const long MarkRetryMs = 1000;
 
     private readonly LoopContext _context;
@@ -63,7 +61,7 @@ internal sealed class StateRepair : LoopComponent
 
     /// <summary>Starts a repair for an operator, unless one is in progress.</summary>
     /// <param name="trusts">True to accept this node's state as it is, instead of copying the leader's.</param>
-    /// <returns><see cref="AdminResult.Repairing"/>, or why not; <see cref="AdminResult.TimedOut"/> if no leader is known.</returns>
+    /// <returns><see cref="AdminResult.Repairing"/>, or why the repair cannot start; <see cref="AdminResult.TimedOut"/> if no leader is known.</returns>
     public AdminResult Begin(bool trusts)
     {
         if (_context.Divergence is not { } report)
@@ -111,7 +109,7 @@ internal sealed class StateRepair : LoopComponent
         inputs.Add<QuarantineUnmarked>(Handle);
     }
 
-    /// <summary>Writes the mark, asks the leader, and repeats both if necessary.</summary>
+    /// <summary>Writes the quarantine mark and requests the leader's snapshot, and retries both if necessary.</summary>
     public override void Tick()
     {
         if (_context.Divergence is not { } report)
@@ -132,7 +130,7 @@ internal sealed class StateRepair : LoopComponent
                 return;
             }
 
-            // The log must not grow forever, and a snapshot of this state would spread the error.
+            // Repair when a snapshot is due: the log must not grow forever, but a snapshot of the corrupt state would spread the error.
             if (_isRequested || (_scheduler.IsDue && _context.Core.IsInContactWithLeader))
             {
                 Fetch();
@@ -148,7 +146,7 @@ internal sealed class StateRepair : LoopComponent
 
         if (_context.NowMs - _lastActivityMs >= RestartMs)
         {
-            // This iteration applies the entries held back, and the next tick starts again.
+            // Applying resumes in this iteration, and the next tick restarts the repair.
             _context.Core.IsApplyPaused = false;
             _status = default;
         }
@@ -166,7 +164,7 @@ internal sealed class StateRepair : LoopComponent
         }
     }
 
-    /// <summary>True if a chunk belongs to the repair. The core must not see it, because it already has these entries.</summary>
+    /// <summary>True if a chunk belongs to the repair. Such a chunk must not reach the Raft core, which already has the snapshot's entries.</summary>
     private bool IsForRepair(InstallSnapshot chunk)
     {
         RaftNode core = _context.Core;
@@ -206,7 +204,7 @@ internal sealed class StateRepair : LoopComponent
         }
     }
 
-    /// <summary>Handles a complete, checked and durable snapshot. Everything committed and not held back is applied by now.</summary>
+    /// <summary>Handles a complete, checked and durable snapshot. All committed entries are applied by now, unless applying is paused.</summary>
     private void Handle(SnapshotReceived received)
     {
         long index = received.Metadata.LastIncluded.Index;
@@ -236,7 +234,7 @@ internal sealed class StateRepair : LoopComponent
         }
     }
 
-    /// <summary>Handles the result of writing the mark; it fails if the disk is full.</summary>
+    /// <summary>Handles the result of writing the quarantine mark. The write fails if the disk is full.</summary>
     private void Handle(QuarantineMarked marked)
     {
         _isMarking = false;

@@ -112,7 +112,7 @@ public static class HandshakeRules
     }
 
     /// <summary>Checks the response to this node's own handshake request.</summary>
-    /// <exception cref="HandshakeException">It is a refusal, or does not come from the node that the handshake request was for.</exception>
+    /// <exception cref="HandshakeException">The response is a refusal, or does not come from the request's target.</exception>
     public static void CheckResponse(HandshakeResponse response, HandshakeRequest request)
     {
         if (response.Refusal != HandshakeRefusal.None)
@@ -188,7 +188,7 @@ public static class HandshakeRules
         ClientAddress = self.ClientAddress,
     };
 
-    /// <summary>A refusal reveals only this node's name, because the sender is not trusted.</summary>
+    /// <summary>Creates a refusal. It reveals only this node's name, because the sender is not trusted.</summary>
     private static HandshakeResponse Refuse(PeerIdentity self, HandshakeRefusal refusal, string reason)
         => new() { Refusal = refusal, Reason = reason, Name = self.Name };
 

@@ -7,8 +7,8 @@ namespace RaftStore.Node.Jobs;
 /// are no writes, the leader appends empty entries for as long as history is due to expire. Event loop only.</summary>
 internal sealed class AutoCompactor(LoopContext context, JobProposer proposer, Applier applier) : LoopComponent
 {
-    /// <summary>The interval between entries that only drop history. One entry does the work of at most 32 ms, so a longer interval would compact more
-    /// slowly.</summary>
+    /// <summary>The interval between entries that only drop history. An entry drops history in proportion to the time since the previous entry, capped at 32
+    /// ms, so a longer interval would compact more slowly.</summary>
     private const int DropIntervalMs = 32;
 
     /// <summary>The minimum interval between entries that only advance the time. History may be kept a second longer than necessary.</summary>
@@ -21,7 +21,7 @@ internal sealed class AutoCompactor(LoopContext context, JobProposer proposer, A
     {
         if (applier.Last.Index != _seenIndex)
         {
-            // An entry was just applied, and it dropped as much as an empty one would.
+            // An entry was just applied, and it dropped as much history as an empty entry would have.
             _seenIndex = applier.Last.Index;
             _seenMs = context.NowMs;
             return;

@@ -3,8 +3,8 @@ using RaftStore.Node.StateMachine;
 
 namespace RaftStore.Node.Jobs;
 
-/// <summary>Proposes the commands of one background job on the leader. Only one command is pending at a time; otherwise the job would propose it again before
-/// it sees the effect. Event loop only.</summary>
+/// <summary>Proposes the commands of one background job on the leader. Only one command is pending at a time; otherwise the job would repeat a command before
+/// seeing its effect. Event loop only.</summary>
 internal sealed class JobProposer(LoopContext context, LogState log, Applier applier)
 {
     private readonly ReadOnlyMemory<byte>[] _command = new ReadOnlyMemory<byte>[1];

@@ -15,7 +15,7 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
     /// once.</summary>
     private const int MinWork = 16;
 
-    /// <summary>The limit grows by one for each such interval that the oldest lease is overdue, so that expiry keeps up with any rate of new leases.</summary>
+    /// <summary>An entry may expire one more lease or key per such interval that the oldest lease is overdue, so that expiry keeps up.</summary>
     private const int OverdueMsPerWork = 8;
 
     private long _seenIndex = -1;
@@ -34,7 +34,7 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
             return;
         }
 
-        // The entry's own cluster time decides. It is at least this estimate, because the last entry was sealed before it was applied.
+        // The new entry's cluster time decides what expires. That time is at least this estimate, as the last entry was sealed before it was applied.
         long idleMs = context.NowMs - _seenMs;
         long overdueMs = applier.ClusterTimeMs + idleMs - store.ExpiryMs(context.Core.Term);
         if (overdueMs >= 0 || (store.HasLeases && idleMs >= TimeIntervalMs))

@@ -5,7 +5,7 @@ using RaftStore.Node.StateMachine;
 namespace RaftStore.Node.Jobs;
 
 /// <summary>On the leader: keeps the setting <c>memoryQuotaBytes</c> at what the voter with the least memory can hold. Event loop only.</summary>
-/// <remarks>While a voter has not responded to this leader, the quota may fall but not rise: that voter may be the smallest.</remarks>
+/// <remarks>While a voter has not responded to this leader, the quota may fall but not rise: that voter may have the least memory.</remarks>
 internal sealed class QuotaUpdater(LoopContext context, PeerRpc rpc, JobProposer proposer, Applier applier) : LoopComponent
 {
     private const int IntervalMs = 1000;

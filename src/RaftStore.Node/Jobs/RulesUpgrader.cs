@@ -4,10 +4,10 @@ using RaftStore.Node.Messages;
 namespace RaftStore.Node.Jobs;
 
 /// <summary>On the leader: raises the <see cref="RulesVersion"/> to the highest one that all members support, learners included. Event loop only.</summary>
-/// <remarks>All must respond in the same round. An older response proves nothing, because the operator may have rolled that member back.</remarks>
+/// <remarks>All members must respond in the same round. An older response proves nothing, because the operator may have rolled that member back.</remarks>
 internal sealed class RulesUpgrader(LoopContext context, PeerRpc rpc, JobProposer proposer) : LoopComponent
 {
-    /// <summary>The interval between rounds. It is short, because a new cluster also starts at version 1.</summary>
+    /// <summary>The interval between polls of the members. It is short, because even a new cluster starts at rules version 1.</summary>
     private const int IntervalMs = 100;
 
     private readonly Dictionary<NodeId, RulesVersion> _supported = [];

@@ -4,7 +4,7 @@ using RaftStore.Node.Waiters;
 namespace RaftStore.Node.Loop;
 
 /// <summary>The event loop's input queue. Any thread adds; the loop takes everything at once by swapping two arrays under a short lock. Requests are limited by
-/// count and bytes, frames by bytes. Other inputs are completions of work that is itself limited.</summary>
+/// count and bytes, frames by bytes. Other inputs need no limit, as they report the completion of bounded work.</summary>
 internal sealed class InputQueue(NodeOptions options)
 {
     /// <summary>Maximum bytes of waiting frames: eight peers with a full window of 8 MiB each. Further frames are dropped, which the protocol handles like any
@@ -32,7 +32,7 @@ internal sealed class InputQueue(NodeOptions options)
     /// <summary>True once the queue refuses new reads and writes.</summary>
     public bool IsClosed => Volatile.Read(ref _isClosed);
 
-    /// <summary>Unfinished requests from callers on this node and others.</summary>
+    /// <summary>The number of unfinished requests from callers on this node and on other nodes.</summary>
     public int Waiters
     {
         get
@@ -102,8 +102,8 @@ internal sealed class InputQueue(NodeOptions options)
         }
     }
 
-    /// <summary>Adds the content of a frame of that length.</summary>
-    /// <returns>False if it was dropped because too many bytes are waiting.</returns>
+    /// <summary>Adds a decoded frame. The frame's length counts against the limit on queued bytes.</summary>
+    /// <returns>False if the frame was dropped because too many bytes are waiting.</returns>
     public bool TryAddFrame(object content, int frameBytes)
     {
         lock (_gate)
@@ -137,7 +137,7 @@ internal sealed class InputQueue(NodeOptions options)
     /// <inheritdoc cref="TryAdd(DescribeClusterInput)"/>
     public bool TryAdd(CaptureInput capture) => TryAddControlRequest(capture);
 
-    /// <summary>Returns everything that arrived since the last call; valid until the next. Event loop only.</summary>
+    /// <summary>Returns all inputs that arrived since the last call. The result is valid until the next call. Event loop only.</summary>
     public ReadOnlySpan<object> TakeAll()
     {
         Array.Clear(_taken, 0, _takenCount);
@@ -253,7 +253,7 @@ internal sealed class InputQueue(NodeOptions options)
 
 /// <summary>The load of an <see cref="InputQueue"/>.</summary>
 /// <param name="Waiters">Callers with unfinished requests.</param>
-/// <param name="HeldBytes">Bytes of their commands.</param>
+/// <param name="HeldBytes">Bytes of those callers' commands.</param>
 /// <param name="FrameBytes">Bytes of waiting frames.</param>
 /// <param name="ControlRequests">Queued status, admin and capture requests.</param>
 internal readonly record struct InputLoad(int Waiters, long HeldBytes, long FrameBytes, int ControlRequests);

@@ -2,7 +2,7 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Loop;
 
-/// <summary>Writes from another member, and the reason if they must be refused.</summary>
+/// <summary>Writes that another member forwarded, with the refusal reason if they must be refused.</summary>
 internal sealed record ForwardInput(ForwardRequest Request, RefusalReason Refusal);
 
 /// <summary>The log writer has finished a request.</summary>
@@ -11,7 +11,7 @@ internal sealed record LogFinished(LogCompletion Completion);
 /// <summary>A connection to a peer was opened or lost.</summary>
 internal sealed record PeerChange(NodeId Peer, PeerChannel Channel, bool IsConnected);
 
-/// <summary>The process is short of memory, or no longer is.</summary>
+/// <summary>Reports whether the process is low on memory.</summary>
 internal sealed record MemoryReport(bool IsLow);
 
 /// <summary>A local request for the current state, for a backup.</summary>

@@ -12,7 +12,7 @@ internal sealed class LeaderlessTimer(LoopContext context) : LoopComponent
     /// <summary>True if there has been no leader for longer than an election should take.</summary>
     public bool HasExpired => context.Core.Leader.IsNone && context.NowMs - _sinceMs >= _timeoutMs;
 
-    /// <summary>The waiters of a list that must be refused now.</summary>
+    /// <summary>Returns the waiters in the list that must be refused now because there is no leader.</summary>
     public IReadOnlyList<T> ToRefuse<T>(WaiterList<T> waiters)
         where T : Waiter
     {

@@ -16,7 +16,7 @@ public sealed class LogFetchWorker
         _inputs = inputs;
     }
 
-    /// <summary>Entries after this one can be read.</summary>
+    /// <summary>Entries after this index can be read.</summary>
     internal long LogBaseIndex => _log.Base.Index;
 
     /// <summary>True if <see cref="RunOnce"/> has something to do.</summary>

@@ -6,10 +6,10 @@ internal sealed class LogState
     /// <summary>A record's header and padding, plus the batch's own header.</summary>
     private const int RecordOverheadBytes = 128;
 
-    /// <summary>Caps the shortfall that one large value can cause, so that it does not block many small writes for long.</summary>
+    /// <summary>Caps the shortfall that one large value can cause, so that the value does not block many small writes for long.</summary>
     private const long MaxShortfallBytes = 1 << 20;
 
-    /// <summary>A snapshot is due once the log has capacity for only this many more segments. Writes need them while the snapshot is written.</summary>
+    /// <summary>The disk counts as nearly full once the log can grow by only this many segments. Writes need that space while a snapshot is written.</summary>
     private const int SegmentsAhead = 4;
 
     private readonly LogWriter _writer;
@@ -32,8 +32,8 @@ internal sealed class LogState
     /// <summary>The log's length since the last purge, in bytes.</summary>
     public long LengthBytes { get; private set; }
 
-    /// <summary>False while the disk is full: new entries would use up the reserve, and nothing pending will change that, or a snapshot of the state
-    /// would no longer fit.</summary>
+    /// <summary>False while the disk is full. Either new entries would use up the reserve and no preallocation is pending, or a snapshot of the state would no
+    /// longer fit.</summary>
     public bool HasSpace => Shortage is null && (IsPreallocating || _reservedBytes >= _reserveBytes + _shortfallBytes);
 
     /// <summary>How much disk space is missing for a snapshot of the state; null if there is enough.</summary>
@@ -63,8 +63,8 @@ internal sealed class LogState
     /// <param name="freesSpace">True for commands that let the store shrink; they may use half of the reserve.</param>
     public bool HasSpaceFor(long bytes, bool freesSpace = false) => Leaves(freesSpace ? _reserveBytes / 2 : _reserveBytes, bytes);
 
-    /// <summary>How many of these batches fit, starting with the first. A leader that knows that space is short here sends only commands that free space,
-    /// plus what it had already sent. Those may use three quarters of the reserve; a leader uses at most half of its own.</summary>
+    /// <summary>Returns how many of these batches fit, counting from the first. A follower may use three quarters of its reserve; a leader uses at most half. A
+    /// leader that knows that this follower is short of space sends only commands that free space, besides the entries already in flight.</summary>
     public int CountThatFits(ImmutableArray<EntryBatch> batches)
     {
         int count = 0;
@@ -89,8 +89,8 @@ internal sealed class LogState
     public void RecordShortfall(long bytes) => _shortfallBytes = Math.Max(_shortfallBytes, Math.Min(bytes, MaxShortfallBytes));
 
     /// <summary>Maximum log space that a batch or command of that length may take.</summary>
-    /// <remarks>A record has a header, and if it does not fit into the rest of a segment, that rest is lost. For small records the reserve covers
-    /// this; large ones count twice.</remarks>
+    /// <remarks>A record has a header, and if it does not fit into the rest of a segment, that rest is lost. The reserve covers this loss for small records;
+    /// large records count twice.</remarks>
     public static long CostOf(long bytes) => RecordOverheadBytes + (bytes > EntryBatch.SealBytes ? 2 * bytes : bytes);
 
     /// <summary>Passes a request to the log's thread and returns at once.</summary>
@@ -108,12 +108,12 @@ internal sealed class LogState
         _writer.Enqueue(request);
     }
 
-    /// <summary>Handles the completion of a request and all before it, and tells the core about each, in order.</summary>
+    /// <summary>Handles the completion of a write request and of all earlier requests, and reports each to the core in order.</summary>
     public void Finished(in LogCompletion completion, RaftNode core)
     {
         if (completion.SyncMicroseconds > 0)
         {
-            // 0 if nothing was written and only the free space has changed.
+            // The duration is 0 if nothing was written and only the free space has changed.
             SyncLatencyWindow.Add(completion.SyncMicroseconds);
         }
 
@@ -131,13 +131,13 @@ internal sealed class LogState
         }
     }
 
-    /// <summary>Polls the free space. A node that refuses every write gets no log completions that would report it.</summary>
+    /// <summary>Polls the free space. A node that refuses every write gets no log completions that would report the free space.</summary>
     public void RefreshSpace() => Reserved(_writer.ReservedBytes, _writer.IsPreallocating);
 
-    /// <summary>How many bytes of the log a snapshot of the present state would free at least. Only whole segments are deleted.</summary>
+    /// <summary>The minimum number of log bytes that a snapshot of the current state would free. Only whole segments are deleted.</summary>
     public long PurgeableBytes => Math.Max(0, LengthBytes - _writer.SegmentBytes);
 
-    /// <summary>Keeps this many bytes free for snapshots. If little more is left, the log also releases its spare space.</summary>
+    /// <summary>Keeps this many bytes free for snapshots. If the disk is nearly full, the log also releases its spare space.</summary>
     public void LeaveFree(long neededBytes)
     {
         long freeBytes = _writer.FreeBytes;
@@ -147,7 +147,7 @@ internal sealed class LogState
         _writer.ReleasesSpace = IsDiskFilling;
     }
 
-    /// <summary>Entries after this one can be read from disk.</summary>
+    /// <summary>Entries after this index can be read from disk.</summary>
     public long BaseIndex => _writer.Reader.Base.Index;
 
     /// <summary>Deletes log segments that were retained for followers, as far as the snapshot at <paramref name="index"/> covers them. Entries after

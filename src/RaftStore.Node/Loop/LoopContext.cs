@@ -43,13 +43,13 @@ internal sealed class LoopContext
     /// <summary>The last damaged snapshot on this node's disk; null if there was none.</summary>
     public DamagedSnapshot? DamagedSnapshot { get; set; }
 
-    /// <summary>Where this node's log was last found damaged on disk; null if it was not.</summary>
+    /// <summary>Where this node's log was last found damaged on disk; null if no damage was found.</summary>
     public DamagedLog? DamagedLog { get; set; }
 
-    /// <summary>The rules of the applied state. Every member supports them.</summary>
+    /// <summary>The rules version of the applied state. Every member supports this version.</summary>
     public RulesVersion Rules { get; set; }
 
-    /// <summary>True while the process is short of memory. A leader then accepts no command that needs more.</summary>
+    /// <summary>True while the process is low on memory. A leader then refuses commands that need more memory.</summary>
     public bool IsLowOnMemory { get; set; }
 
     public NodeId Self => Options.Raft.Id;
@@ -59,7 +59,7 @@ internal sealed class LoopContext
 
     public bool IsLeader => Core.Role == RaftRole.Leader;
 
-    /// <summary>Tells the core that the node has lost or regained a correct state. Without one it does not lead.</summary>
+    /// <summary>Tells the core that the node has lost or regained a correct state. A node without a correct state must not lead.</summary>
     public void StateChanged()
     {
         if (StateRefusal == RefusalReason.None)

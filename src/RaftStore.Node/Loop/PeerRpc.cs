@@ -2,11 +2,11 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Loop;
 
-/// <summary>Request-response calls between members, with deadlines and deduplication. It allocates per request, so it is meant for rare ones: forwarded writes
-/// and snapshots have their own protocols. Event loop only.</summary>
+/// <summary>Request-response calls between members, with deadlines and deduplication. It allocates per request, so it is meant for rare requests: forwarded
+/// writes and snapshots have their own protocols. Event loop only.</summary>
 internal sealed class PeerRpc(LoopContext context) : LoopComponent
 {
-    /// <summary>Maximum number of pending requests. They come from callers, and the input queue admits no more than this
+    /// <summary>Maximum number of pending requests. The requests come from callers, and the input queue has the same limit
     /// (<see cref="InputQueue.MaxControlRequests"/>).</summary>
     public const int MaxPending = InputQueue.MaxControlRequests;
 
@@ -48,7 +48,7 @@ internal sealed class PeerRpc(LoopContext context) : LoopComponent
 
     /// <summary>Deduplicates a request that must not be executed twice. A frame may arrive twice, and the second attempt would fail because of the
     /// first.</summary>
-    /// <returns>False for a duplicate. Its response is then resent, or is still to come.</returns>
+    /// <returns>False for a duplicate. The original's response is then resent, or is sent once it is ready.</returns>
     public bool TryAccept(PeerRpcRequest request)
     {
         if (_accepted.Exists(other => IsSame(other, request.From, request.Id)))

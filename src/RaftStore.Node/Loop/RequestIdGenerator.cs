@@ -1,6 +1,6 @@
 namespace RaftStore.Node.Loop;
 
-/// <summary>Generates request ids that do not repeat across restarts, so that a late response to an earlier run matches no request of this one. The lower half
+/// <summary>Generates request ids that do not repeat across restarts, so that a late response to an earlier run matches no current request. An id's lower half
 /// is a counter. The upper half is random for each run, and changes when the counter overflows.</summary>
 internal sealed class RequestIdGenerator
 {
@@ -8,7 +8,7 @@ internal sealed class RequestIdGenerator
     private ulong _run;
     private uint _next;
 
-    /// <summary>Seeds the upper half from everything that distinguishes this run.</summary>
+    /// <summary>Seeds the upper half of the ids from everything that distinguishes this run.</summary>
     public RequestIdGenerator(RaftOptions options, RaftInitialState initial)
     {
         _random = Mix(options.Seed);
@@ -33,7 +33,7 @@ internal sealed class RequestIdGenerator
         return first;
     }
 
-    // 30 bits, so that the whole id is in the range that FrameDecoder accepts.
+    // The upper half has only 30 bits, so that the whole id is in the range that FrameDecoder accepts.
     private void NextRun()
     {
         _random = Mix(_random);

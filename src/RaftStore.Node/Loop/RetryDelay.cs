@@ -3,7 +3,7 @@ namespace RaftStore.Node.Loop;
 /// <summary>Delays a retry to the same leader, so that a stale leader hint cannot cause a busy loop. A new leader or term ends the delay.</summary>
 internal sealed class RetryDelay
 {
-    /// <summary>Longer than a round trip, yet unnoticeable compared with an election.</summary>
+    /// <summary>The delay is longer than a round trip, but negligible compared with an election.</summary>
     private const int DelayMs = 50;
 
     private long _untilMs = long.MinValue;

@@ -73,8 +73,8 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
         }
     }
 
-    /// <summary>Handles another member's request. It must be for this node, or for the leader of exactly that term, because the sender may retry with a later
-    /// leader.</summary>
+    /// <summary>Handles another member's request. A repair must be addressed to this node. Any other action is executed only if this node leads in exactly the
+    /// request's term, because the sender may retry with a later leader.</summary>
     private void Handle(AdminRequest request)
     {
         if (!rpc.TryAccept(request))
@@ -186,7 +186,7 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
 
     private void RetryLater(AdminTask task) => task.NotBeforeMs = context.NowMs + context.Options.Raft.HeartbeatIntervalMs;
 
-    // The core refuses the change now, perhaps because the first attempt succeeded. Nothing is pending here, so what the core holds is committed.
+    // The core refused the change, perhaps because the first attempt succeeded. No change is pending, so the core's configuration is committed.
     private AdminOutcome? FindEarlierSuccess(AdminAction action)
     {
         Configuration members = context.Core.Configuration;

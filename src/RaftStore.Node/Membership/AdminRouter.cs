@@ -5,10 +5,8 @@ namespace RaftStore.Node.Membership;
 
 /// <summary>Routes local admin requests: to <see cref="AdminExecutor"/> if this node is responsible, otherwise to the leader or to the member to repair. A
 /// request that has to wait for a leader is retried until its deadline. Event loop only.</summary>
-/// <remarks>
-/// If the leader is lost, the change is retried with the next one. This is safe: a request is valid for one term, and once a later leader's first entry
-/// commits, nothing more can come from earlier terms. So that leader either finds the change done, or starts it.
-/// </remarks>
+/// <remarks> If the leader is lost, the change is retried with the next one. This is safe: a request is valid for one term, and once a later leader's first
+/// entry commits, no other entry of an earlier term can commit. So the later leader either finds the change done, or starts it. </remarks>
 internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderless, PeerRpc rpc, AdminExecutor executor) : LoopComponent
 {
     /// <summary>The maximum number of pending requests. Admin requests are rare, so a few are enough.</summary>
@@ -81,7 +79,7 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
         }
     }
 
-    /// <summary>Nothing is pending any more, because <see cref="PeerRpc"/> and <see cref="AdminExecutor"/> stop first.</summary>
+    /// <summary>No request is pending by now, because <see cref="PeerRpc"/> and <see cref="AdminExecutor"/> stop first.</summary>
     public override void Stop()
     {
         while (_requests.Count > 0)
@@ -103,7 +101,7 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
         }
         else if (pending.Action is RepairState repair)
         {
-            // The member responds with its progress before this node's own deadline.
+            // The member gets a shorter timeout, so that it reports its progress before this node's own deadline.
             Send(pending, repair.Member, (pending.DeadlineMs - context.NowMs) * 3 / 4);
         }
         else if (!core.Leader.IsNone && core.Term > pending.LostTerm)
@@ -123,7 +121,7 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
         }
     }
 
-    /// <summary>Handles a response; null if the receiver did nothing because it does not lead.</summary>
+    /// <summary>Handles a response. The outcome is null if the receiver did nothing because it is not the leader.</summary>
     private void HandleOutcome(PendingAdminRequest pending, AdminOutcome? outcome)
     {
         if (outcome is not { } known)
@@ -135,7 +133,7 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
             return;
         }
 
-        // A transfer ends with its leader's term, successful or not, and is not requested twice.
+        // Only membership changes are retried. A leadership transfer ends with the old leader's term, whether or not it succeeded.
         pending.Member = known.Member;
         if (known.Result == AdminResult.Unknown && pending.Action is ChangeMembership && pending.DeadlineMs > context.NowMs)
         {
@@ -189,6 +187,6 @@ internal sealed class PendingAdminRequest(AdminInput input)
     /// <summary>The term of the last leader that was lost while it had this request; 0 for none. The request is not sent again in that term.</summary>
     public long LostTerm { get; set; }
 
-    /// <summary>True if a lost leader may have executed the request.</summary>
+    /// <summary>True if a former leader may have executed the request.</summary>
     public bool IsRepeated { get; set; }
 }

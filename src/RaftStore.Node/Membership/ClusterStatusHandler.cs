@@ -38,7 +38,7 @@ internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc) : L
         return rpc.TrySend<ClusterStatusResponse>(request, deadlineMs, response => context.Respond(input.Completion, response?.View ?? LocalView()));
     }
 
-    /// <summary>Handles another member's request. It changes nothing, so duplicates are harmless.</summary>
+    /// <summary>Handles another member's request. A status request changes nothing, so duplicates are harmless.</summary>
     private void Handle(ClusterStatusRequest request)
         => context.Outbox.Send(new ClusterStatusResponse(context.Self, request.From, context.Core.Term, request.Id, context.IsLeader ? LocalView() : null)
         {

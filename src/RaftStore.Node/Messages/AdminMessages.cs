@@ -9,10 +9,10 @@ internal sealed record ChangeMembership(MembershipChange Change) : AdminAction;
 /// <summary>Transfers leadership.</summary>
 internal sealed record TransferLeadership(NodeId Target) : AdminAction;
 
-/// <summary>Repairs the state of a quarantined member. That member executes it, not the leader.</summary>
+/// <summary>Repairs the state of a quarantined member. The member itself executes the repair, not the leader.</summary>
 internal sealed record RepairState(NodeId Member, bool Trusts) : AdminAction;
 
-/// <summary>Asks the leader of that term to execute an action. A repair is sent to the member itself.</summary>
+/// <summary>Asks the leader of the given term to execute an action. A repair request goes to the quarantined member instead.</summary>
 /// <param name="TimeoutMs">How long the sender waits for the response, in milliseconds.</param>
 /// <param name="IsRepeated">True if the request also went to the leader of an earlier term, which may have executed it.</param>
 internal sealed record AdminRequest(NodeId From, NodeId To, long Term, ulong Id, long TimeoutMs, bool IsRepeated, AdminAction Action)

@@ -3,11 +3,11 @@ using ProtoBuf;
 
 namespace RaftStore.Node.Messages;
 
-/// <summary>Asks the leader of that term to change the cluster, or a member to repair itself. Exactly one action is set.</summary>
+/// <summary>Asks the leader of the sender's term to change the cluster, or a member to repair itself. Exactly one action is set.</summary>
 [ProtoContract]
 public sealed record AdminRequestRecord
 {
-    /// <summary>Repeated in the response.</summary>
+    /// <summary>The request's id, which the response repeats.</summary>
     [ProtoMember(1, DataFormat = DataFormat.FixedSize)]
     public ulong RequestId { get; init; }
 
@@ -31,7 +31,7 @@ public sealed record AdminRequestRecord
     [ProtoMember(6)]
     public UpdateRecord? Update { get; init; }
 
-    /// <summary>Transfer leadership to this member; 0 picks the best one.</summary>
+    /// <summary>Transfer leadership to this member; 0 picks the best candidate.</summary>
     [ProtoMember(7)]
     public uint? TransferTo { get; init; }
 
@@ -81,12 +81,12 @@ public sealed record RemoveRecord
     [ProtoMember(1)]
     public uint Id { get; init; }
 
-    /// <summary>Remove it even if the others may then be unable to commit.</summary>
+    /// <summary>Remove the member even if the remaining voters may then lack a quorum.</summary>
     [ProtoMember(2)]
     public bool Force { get; init; }
 }
 
-/// <summary>The changes to a member; null for what stays the same.</summary>
+/// <summary>The changes to a member. A field that is null stays unchanged.</summary>
 [ProtoContract]
 public sealed record UpdateRecord
 {
@@ -140,7 +140,7 @@ public sealed record AdminResponseRecord
     [ProtoMember(3)]
     public uint Member { get; init; }
 
-    /// <summary>For a repair, its progress.</summary>
+    /// <summary>The progress of the repair, if the request was for a repair.</summary>
     [ProtoMember(4)]
     public RepairStatusRecord? Repair { get; init; }
 }
@@ -153,7 +153,7 @@ public sealed record RepairStatusRecord
     [ProtoMember(1)]
     public uint Stage { get; init; }
 
-    /// <summary>The last entry in the snapshot being received, or received last; 0 before the first.</summary>
+    /// <summary>The last index of the snapshot that is being received or was received last; 0 if no snapshot has arrived yet.</summary>
     [ProtoMember(2)]
     public long Index { get; init; }
 

@@ -7,7 +7,7 @@ namespace RaftStore.Node.Messages;
 [ProtoContract]
 public sealed record ClusterStatusRequestRecord
 {
-    /// <summary>Repeated in the response.</summary>
+    /// <summary>The request's id, which the response repeats.</summary>
     [ProtoMember(1, DataFormat = DataFormat.FixedSize)]
     public ulong RequestId { get; init; }
 }
@@ -23,7 +23,7 @@ public sealed record ClusterStatusResponseRecord
     [ProtoMember(1, DataFormat = DataFormat.FixedSize)]
     public ulong RequestId { get; init; }
 
-    /// <summary>False if the receiver does not lead; the commit index and the members are not set then.</summary>
+    /// <summary>False if the responder is not the leader; the commit index and the members are not set then.</summary>
     [ProtoMember(2)]
     public bool IsLeader { get; init; }
 
@@ -35,11 +35,11 @@ public sealed record ClusterStatusResponseRecord
     [ProtoMember(MembersField)]
     public ImmutableArray<MemberStatusRecord> Members { get; init; } = [];
 
-    /// <summary>The newest <see cref="Kv.RulesVersion"/> that the sender supports; 0 from a build that knows no versions.</summary>
+    /// <summary>The newest <see cref="Kv.RulesVersion"/> that the sender supports; 0 if its build predates rules versions.</summary>
     [ProtoMember(5)]
     public int MaxRulesVersion { get; init; }
 
-    /// <summary>The largest quota that the sender has memory for, in bytes; 0 if it does not say.</summary>
+    /// <summary>The largest quota that the sender has memory for, in bytes; 0 if the sender reports none.</summary>
     [ProtoMember(6)]
     public long MemoryQuotaBytes { get; init; }
 }
@@ -72,11 +72,11 @@ public sealed record MemberStatusRecord
     [ProtoMember(6)]
     public bool IsCaughtUp { get; init; }
 
-    /// <summary>How many bytes the member has acknowledged of the snapshot being sent to it.</summary>
+    /// <summary>How many bytes of the snapshot in transfer the member has acknowledged.</summary>
     [ProtoMember(7)]
     public long SnapshotHeldBytes { get; init; }
 
-    /// <summary>The length of that snapshot; 0 if there is none.</summary>
+    /// <summary>The length of the snapshot that is being sent to the member; 0 if there is none.</summary>
     [ProtoMember(8)]
     public long SnapshotBytes { get; init; }
 

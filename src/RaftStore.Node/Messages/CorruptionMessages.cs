@@ -2,10 +2,10 @@ namespace RaftStore.Node.Messages;
 
 /// <summary>A member's state hash at an applied index.</summary>
 /// <param name="State">The index and the hash.</param>
-/// <param name="HashFormat">The version of the hash; only equal versions can be compared.</param>
+/// <param name="HashFormat">The version of the hash; only hashes of the same version can be compared.</param>
 /// <param name="WantsResponse">True if the sender asks for the receiver's hash at that index.</param>
 internal sealed record StateHashReport(NodeId From, NodeId To, long Term, StateHash State, uint HashFormat, bool WantsResponse) : Message(From, To, Term);
 
-/// <summary>Asks the leader of that term for a snapshot, to repair the sender's corrupt state.</summary>
-/// <param name="MinIndex">The last entry that the sender has applied; it has no use for an older snapshot.</param>
+/// <summary>Asks the leader of the given term for a snapshot, to repair the sender's corrupt state.</summary>
+/// <param name="MinIndex">The last entry that the sender has applied; the sender cannot use an older snapshot.</param>
 internal sealed record StateRequest(NodeId From, NodeId To, long Term, long MinIndex) : Message(From, To, Term);

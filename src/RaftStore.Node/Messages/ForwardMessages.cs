@@ -26,12 +26,12 @@ internal enum ForwardOutcome : byte
 }
 
 /// <summary>One command that a follower forwards.</summary>
-/// <param name="Id">The sender's id for it, never used twice.</param>
+/// <param name="Id">The sender's id for the command. Ids are never reused.</param>
 /// <param name="TimeoutMs">How much longer the caller waits, in milliseconds.</param>
 internal readonly record struct ForwardedCommand(ulong Id, uint TimeoutMs, ReadOnlyMemory<byte> Command);
 
-/// <summary>Commands for the leader of exactly <paramref name="Term"/>. Another node, or the same one in another term, refuses them, so a late or
-/// repeated frame does no harm.</summary>
+/// <summary>Commands for the leader of exactly <paramref name="Term"/>. Any other node, or the same node in another term, refuses them, so a late or repeated
+/// frame does no harm.</summary>
 /// <param name="CommandBytes">The total length of the commands.</param>
 internal sealed record ForwardRequest(NodeId From, NodeId To, long Term, IReadOnlyList<ForwardedCommand> Commands, long CommandBytes)
     : Message(From, To, Term);
@@ -50,6 +50,6 @@ internal sealed record ForwardQuery(NodeId From, NodeId To, long Term, IReadOnly
 /// <summary>The outcomes of forwarded commands.</summary>
 internal sealed record ForwardResponse(NodeId From, NodeId To, long Term, IReadOnlyList<ForwardedResult> Results) : Message(From, To, Term)
 {
-    /// <summary>The sender's applied index, which covers these commands. 0 if it is left out, because some member may not be able to read it.</summary>
+    /// <summary>The sender's applied index, which covers these commands. It is 0 (omitted) if some member may be too old to decode this field.</summary>
     public long AppliedIndex { get; init; }
 }

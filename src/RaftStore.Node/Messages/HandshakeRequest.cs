@@ -4,7 +4,7 @@ using ProtoBuf;
 namespace RaftStore.Node.Messages;
 
 /// <summary>The first message on a connection, from the node that opened it.</summary>
-/// <remarks>Every version must be able to read this and the response, to find out which version both support. Never remove a field or reuse its
+/// <remarks>Every version must be able to read this request and its response, to find out which version both support. Never remove a field or reuse its
 /// number.</remarks>
 [ProtoContract]
 public sealed record HandshakeRequest
@@ -17,11 +17,11 @@ public sealed record HandshakeRequest
     [ProtoMember(2)]
     public uint MaxVersion { get; init; }
 
-    /// <summary>0 on the bootstrap channel.</summary>
+    /// <summary>The sender's cluster id; 0 on the bootstrap channel.</summary>
     [ProtoMember(3, DataFormat = DataFormat.FixedSize)]
     public ulong ClusterId { get; init; }
 
-    /// <summary>0 on the bootstrap channel.</summary>
+    /// <summary>The sender's node id; 0 on the bootstrap channel.</summary>
     [ProtoMember(4)]
     public uint SenderId { get; init; }
 
@@ -33,7 +33,7 @@ public sealed record HandshakeRequest
     [ProtoMember(6)]
     public uint TargetId { get; init; }
 
-    /// <summary>The name of that node; a probe may leave it empty.</summary>
+    /// <summary>The name of the node that the sender wants to reach; a probe may leave it empty.</summary>
     [ProtoMember(7), DefaultValue("")]
     public string TargetName { get; init; } = "";
 
@@ -53,16 +53,16 @@ public sealed record HandshakeRequest
 /// <summary>What a connection is for.</summary>
 public enum HandshakeChannel
 {
-    /// <summary>Not given.</summary>
+    /// <summary>The request names no channel.</summary>
     Unspecified = 0,
 
-    /// <summary>As <see cref="PeerChannel.Control"/>.</summary>
+    /// <summary>The connection carries <see cref="PeerChannel.Control"/>.</summary>
     Control = 1,
 
-    /// <summary>As <see cref="PeerChannel.Bulk"/>.</summary>
+    /// <summary>The connection carries <see cref="PeerChannel.Bulk"/>.</summary>
     Bulk = 2,
 
-    /// <summary>As <see cref="PeerChannel.Snapshot"/>.</summary>
+    /// <summary>The connection carries <see cref="PeerChannel.Snapshot"/>.</summary>
     Snapshot = 3,
 
     /// <summary>The bootstrap protocol. Instead of frames, both sides send <see cref="BootstrapMessage"/>s.</summary>

@@ -19,11 +19,11 @@ public sealed record HandshakeResponse
     [ProtoMember(3)]
     public uint Version { get; init; }
 
-    /// <summary>The acceptor's cluster; 0 while it is forming.</summary>
+    /// <summary>The acceptor's cluster; 0 until the cluster is formed.</summary>
     [ProtoMember(4, DataFormat = DataFormat.FixedSize)]
     public ulong ClusterId { get; init; }
 
-    /// <summary>The acceptor's id; 0 while it is forming.</summary>
+    /// <summary>The acceptor's id; 0 until its cluster is formed.</summary>
     [ProtoMember(5)]
     public uint NodeId { get; init; }
 
@@ -56,15 +56,15 @@ public sealed record HandshakeResponse
     [ProtoMember(12)]
     public uint Expect { get; init; }
 
-    /// <summary>The initial members that the acceptor supports, sorted by name; none if it knows too few nodes.</summary>
+    /// <summary>The initial members that the acceptor has chosen, sorted by name; empty if the acceptor knows too few nodes.</summary>
     [ProtoMember(13)]
     public ImmutableArray<InitialClusterMember> InitialMembers { get; init; } = [];
 
-    /// <summary>Whether the acceptor keeps that list until the others disagree.</summary>
+    /// <summary>True if the acceptor has settled on its list of initial members, and keeps the list until other nodes disagree.</summary>
     [ProtoMember(14)]
     public bool Firm { get; init; }
 
-    /// <summary>The acceptor's member list in the format of <see cref="ConfigurationCodec"/>, if the sender is on it.</summary>
+    /// <summary>The acceptor's member list in the format of <see cref="ConfigurationCodec"/>, if the sender is on that list.</summary>
     [ProtoMember(15)]
     public byte[]? Members { get; init; }
 
@@ -89,7 +89,7 @@ public sealed record InitialClusterMember
     [ProtoMember(2), DefaultValue("")]
     public string PeerAddress { get; init; } = "";
 
-    /// <summary>A list in its wire format; empty for none.</summary>
+    /// <summary>Converts a list of initial members to its wire format. Null becomes an empty list.</summary>
     internal static ImmutableArray<InitialClusterMember> Of(Configuration? initialMembers) =>
         [.. (initialMembers?.Voters ?? []).Select(member => new InitialClusterMember { Name = member.Name, PeerAddress = member.PeerAddress })];
 }
@@ -103,7 +103,7 @@ public enum HandshakeRefusal
     /// <summary>The handshake request is malformed.</summary>
     Malformed = 1,
 
-    /// <summary>There is no version that both support.</summary>
+    /// <summary>The two nodes have no protocol version in common.</summary>
     Version = 2,
 
     /// <summary>The acceptor belongs to another cluster.</summary>
@@ -112,7 +112,7 @@ public enum HandshakeRefusal
     /// <summary>The acceptor is not the node that the sender wants to reach.</summary>
     Target = 4,
 
-    /// <summary>The sender is not a member, or not under that name.</summary>
+    /// <summary>The sender is not a member, or the member with its id has another name.</summary>
     Sender = 5,
 
     /// <summary>The acceptor has not formed its cluster yet. Try again.</summary>
@@ -128,7 +128,7 @@ public enum HandshakeRefusal
 /// <summary>A node's stage, in the response to a probe.</summary>
 public enum NodeStage
 {
-    /// <summary>The node does not say, or this version does not know the stage.</summary>
+    /// <summary>The node did not report its stage, or reported a stage that this version does not know.</summary>
     Unknown = 0,
 
     /// <summary>The data directory is empty, and the node is waiting to join a cluster.</summary>

@@ -2,7 +2,7 @@ using ProtoBuf;
 
 namespace RaftStore.Node.Messages;
 
-/// <summary>Describes a snapshot; part of each of its chunks.</summary>
+/// <summary>A snapshot's metadata, which is sent with every chunk of the snapshot.</summary>
 [ProtoContract]
 public sealed record SnapshotRecord
 {
@@ -10,11 +10,11 @@ public sealed record SnapshotRecord
     [ProtoMember(1)]
     public long LastIndex { get; init; }
 
-    /// <summary>The term of that entry.</summary>
+    /// <summary>The term of the last entry in the snapshot.</summary>
     [ProtoMember(2)]
     public long LastTerm { get; init; }
 
-    /// <summary>Cluster time of that entry, in milliseconds.</summary>
+    /// <summary>The cluster time of the last entry in the snapshot, in milliseconds.</summary>
     [ProtoMember(3)]
     public long ClusterTimeMs { get; init; }
 
@@ -22,7 +22,7 @@ public sealed record SnapshotRecord
     [ProtoMember(4)]
     public long LengthBytes { get; init; }
 
-    /// <summary>The configuration, as encoded by <see cref="Raft.Membership.ConfigurationCodec"/>, as in the log and in snapshot files.</summary>
+    /// <summary>The configuration in the format of <see cref="Raft.Membership.ConfigurationCodec"/>, which the log and snapshot files also use.</summary>
     [ProtoMember(5)]
     public ReadOnlyMemory<byte> Configuration { get; init; }
 }

@@ -4,11 +4,11 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Reads;
 
-/// <summary>Serves linearizable reads with ReadIndex (thesis  Event loop only.6.4). One ReadIndex is pending at a time. Reads that arrive meanwhile share the
-/// next one, because a read may only use a ReadIndex that was requested after it arrived. Event loop only.</summary>
+/// <summary>Serves linearizable reads with ReadIndex (thesis §6.4). One ReadIndex is pending at a time. Reads that arrive meanwhile share the next one, because
+/// a read may only use a ReadIndex that was requested after it arrived. Event loop only.</summary>
 internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, Applier applier) : LoopComponent
 {
-    /// <summary>Maximum number of separate groups of confirmed reads while this node catches up. After that, a new group joins the previous one and waits
+    /// <summary>Maximum number of separate groups of confirmed reads while this node catches up. At the limit, a new group joins the previous group and waits
     /// for the higher index.</summary>
     public const int MaxConfirmedGroups = 64;
 
@@ -19,7 +19,7 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
     private WaiterList<ReadWaiter> _pending = new();
     private ReadId? _pendingId;
 
-    /// <summary>True while a ReadIndex is pending, so that new reads wait for the next.</summary>
+    /// <summary>True while a ReadIndex is pending. New reads then wait for the next ReadIndex.</summary>
     public bool IsReadIndexPending => _pendingId is not null;
 
     /// <summary>Groups of reads that wait until their index is applied.</summary>
@@ -138,7 +138,7 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
         MoveAll(_pending, last.Reads);
     }
 
-    /// <summary>Handles a failed ReadIndex. Its reads join the next one, which gets a new id.</summary>
+    /// <summary>Handles a failed ReadIndex. Its reads join the next ReadIndex, which gets a new id.</summary>
     public void IndexFailed(FailedRead read)
     {
         if (_pendingId != read.Id)
@@ -169,7 +169,7 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
         _revisions.Applied(applier.Store!.Current.Revision);
     }
 
-    /// <summary>Handles a read that timed out; the wheel has already removed it.</summary>
+    /// <summary>Handles a read that timed out; the timer wheel has already removed the read.</summary>
     public void Expired(ReadWaiter read)
     {
         if (read.Revision > 0)
@@ -216,7 +216,7 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
 
     private void Finish(ReadWaiter read, RefusalReason reason)
     {
-        // The index is confirmed, but the state that would be read is wrong or gone.
+        // Even with a confirmed index, the read is refused if the state is corrupt or a snapshot is being loaded.
         reason = reason == RefusalReason.None ? context.StateRefusal : reason;
         context.Counters.ConfirmedReads += reason == RefusalReason.None ? 1 : 0;
         context.Deadlines.Remove(read);

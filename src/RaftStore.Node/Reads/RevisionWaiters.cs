@@ -3,8 +3,8 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Reads;
 
-/// <summary>Reads that wait until this node has applied a revision, sorted by revision. If none is due in an iteration, that costs only one comparison, however
-/// many are waiting. Event loop only.</summary>
+/// <summary>Reads that wait until this node has applied a revision, sorted by revision. An iteration in which no read is due costs only one comparison, however
+/// many reads are waiting. Event loop only.</summary>
 internal sealed class RevisionWaiters(LoopContext context)
 {
     private readonly SortedSet<ReadWaiter> _waiting = new(Comparer<ReadWaiter>.Create(
@@ -52,7 +52,7 @@ internal sealed class RevisionWaiters(LoopContext context)
         }
     }
 
-    /// <summary>Handles a read that timed out; the wheel has already removed it.</summary>
+    /// <summary>Handles a read that timed out; the timer wheel has already removed the read.</summary>
     public void Expired(ReadWaiter read)
     {
         Remove(read);
@@ -77,7 +77,7 @@ internal sealed class RevisionWaiters(LoopContext context)
 
     private void Finish(ReadWaiter read, RefusalReason reason)
     {
-        // The revision is reached, but the state that would be read is wrong or gone.
+        // Even if the revision is reached, the read is refused if the state is corrupt or a snapshot is being loaded.
         reason = reason == RefusalReason.None ? context.StateRefusal : reason;
         context.Deadlines.Remove(read);
         context.ReleaseWaiter();

@@ -8,8 +8,8 @@ internal sealed class CoreInputs(LoopContext context, LogState log, HeldMessages
 {
     private readonly RaftNode _core = context.Core;
 
-    /// <summary>True if this follower's backlog of unapplied entries is over the limit. It must have committed entries to apply; otherwise it may need the very
-    /// entries that would be refused.</summary>
+    /// <summary>True if this follower's backlog of unapplied entries is over the limit and includes committed entries. If none of the backlog is committed, the
+    /// follower may need further entries before it can apply anything, so it must not refuse them.</summary>
     private bool HasTooMuchToApply => _core.UnappliedBytes > context.Options.Raft.MaxUnappliedBytes && _core.CommitIndex > _core.AppliedIndex;
 
     public override void Register(InputRouter inputs)
@@ -40,12 +40,12 @@ internal sealed class CoreInputs(LoopContext context, LogState log, HeldMessages
         int count = HasTooMuchToApply ? 0 : log.CountThatFits(append.Batches);
         if (count == 0)
         {
-            // Disk space is reserved for votes, and unapplied entries are limited. The leader keeps probing until there is space again.
+            // Drop the entries: the remaining disk space is reserved for votes, or too many entries are unapplied. The leader keeps probing.
             context.Counters.AppendsDropped++;
             return;
         }
 
-        // Accepting a prefix is safe: the leader could have sent just that, and will resend the rest.
+        // Accepting a prefix is safe: the leader could have sent only these batches, and will resend the rest.
         _core.Step(count == append.Batches.Length ? append : append with { Batches = append.Batches[..count] });
     }
 
@@ -64,7 +64,7 @@ internal sealed class CoreInputs(LoopContext context, LogState log, HeldMessages
     {
         if (change.Channel == PeerChannel.Bulk)
         {
-            // Messages sent while there was no connection are lost, so this applies to a new connection too.
+            // A new connection also reports the peer as unreachable, because messages sent while there was no connection are lost.
             _core.PeerUnreachable(change.Peer);
         }
     }

@@ -8,7 +8,7 @@ namespace RaftStore.Node.Runtime;
 /// few milliseconds. The <see cref="LoopComponents"/> make all decisions. Not thread-safe, unless marked otherwise.</summary>
 internal sealed class EventLoop
 {
-    /// <summary>The core's clock needs no finer steps: the shortest time it measures is a heartbeat.</summary>
+    /// <summary>The tick interval. It can be this coarse, because the shortest time that the core measures is the heartbeat interval.</summary>
     private const int TickMs = 10;
 
     private readonly LoopContext _context;
@@ -42,7 +42,7 @@ internal sealed class EventLoop
     /// <summary>True while new reads have to wait for the next ReadIndex.</summary>
     public bool IsReadIndexPending => _components.Reads.IsReadIndexPending;
 
-    /// <summary>On which threads callers continue.</summary>
+    /// <summary>Selects the threads on which callers' continuations run.</summary>
     public ResumeMode ResumeMode
     {
         set => _context.Completions.Mode = value;

@@ -30,7 +30,7 @@ internal sealed class LoopComponents
     {
         _context = context;
 
-        // Components that others depend on.
+        // Components that other components depend on.
         _log = new LogState(start.Log, context.Options.LogReserveBytes);
         _held = new HeldMessages(message => context.Outbox.Send(message));
         LeaderlessTimer leaderless = new(context);
@@ -46,7 +46,7 @@ internal sealed class LoopComponents
         _rpc = new PeerRpc(context);
         AdminExecutor admin = new(context, _rpc, repair);
 
-        // In the order in which an iteration calls each method.
+        // An iteration calls each method on the components in this order.
         InOrder =
         [
             new CoreInputs(context, _log, _held),

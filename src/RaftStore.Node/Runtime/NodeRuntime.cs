@@ -48,7 +48,7 @@ public sealed class NodeRuntime : IDisposable
 
     /// <summary>Creates the threads without starting them.</summary>
     /// <param name="onFatal">Called once, on the thread that failed. The node does nothing more, and pending requests never complete.</param>
-    /// <param name="clock">The node's clock; null for one that runs at the machine's speed.</param>
+    /// <param name="clock">The node's clock; null for a clock that runs at the machine's speed.</param>
     /// <param name="clients">Counts active client connections for <paramref name="tuning"/>; may be null.</param>
     /// <param name="tuning">Optimizations for the whole process; null to leave the process alone.</param>
     public NodeRuntime(
@@ -97,12 +97,12 @@ public sealed class NodeRuntime : IDisposable
         _logFetchThread.Start();
     }
 
-    /// <summary>Estimates the pending requests. Stale reads complete at once and are never pending, so a quarter of the active clients counts
-    /// instead.</summary>
+    /// <summary>Estimates the pending requests. Stale reads complete at once and are never pending, so the estimate is at least a quarter of the active
+    /// clients.</summary>
     private int CountRequests() => Math.Max(_replica.Waiters, _clients.Take() / 4);
 
     /// <summary>Waits for pending work for at most <paramref name="timeoutMs"/>, syncs, and stops the threads.</summary>
-    /// <returns>False if the disk hangs: some entries are not synced, and a background thread is still blocked on it.</returns>
+    /// <returns>False if the disk hangs: some entries are not synced, and a background thread is still blocked on the disk.</returns>
     public bool Stop(int timeoutMs)
     {
         _replica.BeginShutdown();
@@ -186,7 +186,7 @@ public sealed class NodeRuntime : IDisposable
     }
 
     /// <summary>Runs the event loop until the node stops. Between two iterations it also writes to the log, if that is quick.</summary>
-    /// <returns>False if the other thread has taken over the event loop, and this one has the log.</returns>
+    /// <returns>False if the other thread has taken over the event loop, and this thread now writes the log.</returns>
     private bool RunEventLoop()
     {
         while (!_isStopping && !IsFatal)
@@ -208,7 +208,7 @@ public sealed class NodeRuntime : IDisposable
             _replica.RunOnce(_clock.NowMs, _clock);
             _replica.AbandonWaiters();
 
-            // The event loop starts no more writes. The ones it has started are written and synced before the threads end.
+            // The event loop starts no more writes. Writes that have already started are completed and synced before the threads end.
             _isLoopOver = true;
             _log.Stop();
             _roles.OfferLog();

@@ -63,16 +63,16 @@ public sealed class Replica
     /// <summary>Writes, sends, receives and loads snapshots, which must not happen on the event loop.</summary>
     public SnapshotWorker SnapshotWorker { get; }
 
-    /// <summary>Reads old log entries for followers that are behind, which must not happen on the event loop either.</summary>
+    /// <summary>Reads old log entries for followers that are behind, which must not happen on the event loop.</summary>
     public LogFetchWorker LogFetchWorker { get; }
 
     /// <summary>The counters since the start.</summary>
     public NodeCounters Counters => _counters.Read(_inputs.Waiters);
 
-    /// <summary>How many snapshots it has taken and installed since its start. Event loop only.</summary>
+    /// <summary>How many snapshots this replica has taken and installed since its start. Event loop only.</summary>
     internal (long Taken, long Installed) Snapshots => (_counters.SnapshotsTaken, _counters.SnapshotsInstalled);
 
-    /// <summary>How many writes and reads the event loop has completed since the start. Those refused before they were queued are not counted. Event loop
+    /// <summary>How many writes and reads the event loop has completed since the start. Requests refused before they were queued are not counted. Event loop
     /// only.</summary>
     internal long ResponseCount => _loop.ResponseCount;
 
@@ -88,7 +88,7 @@ public sealed class Replica
     /// <param name="command">A command encoded by <see cref="KvCommand"/>.</param>
     /// <param name="deadlineMs">A time on the clock that <see cref="RunOnce"/> gets, in milliseconds.</param>
     /// <param name="resumeOn">The thread on which the caller continues.</param>
-    /// <param name="waitsForLeader">True to wait until the deadline even if the cluster has been without a leader for long.</param>
+    /// <param name="waitsForLeader">True to wait until the deadline even if the cluster has had no leader for a long time.</param>
     public ValueTask<WriteOutcome> WriteAsync(
         ReadOnlyMemory<byte> command, long deadlineMs, ResumeOn resumeOn = ResumeOn.ThreadPool, bool waitsForLeader = false)
     {
@@ -96,7 +96,7 @@ public sealed class Replica
         ArgumentOutOfRangeException.ThrowIfGreaterThan(command.Length, ForwardCodec.MaxCommandBytes, nameof(command));
         if (KvCommand.Check(command.Span) is { } broken)
         {
-            // Once committed, it would stop every node, also after a restart.
+            // Once committed, an invalid command would stop every node, even after a restart.
             throw new ArgumentException($"This command cannot be applied: {broken}.", nameof(command));
         }
 
@@ -107,7 +107,7 @@ public sealed class Replica
         write.ResumeOn = resumeOn;
         write.WaitsForLeader = waitsForLeader;
 
-        // Make the task first: once the event loop has the waiter, it may complete at any moment.
+        // Create the task first: once the waiter is queued, the event loop may complete it at any moment.
         ValueTask<WriteOutcome> task = write.CreateTask();
         RefusalReason refusal = _inputs.TryAdd(write);
         if (refusal == RefusalReason.None)
@@ -125,7 +125,7 @@ public sealed class Replica
     public ValueTask<RefusalReason> ConfirmReadAsync(long deadlineMs, ResumeOn resumeOn = ResumeOn.ThreadPool, bool waitsForLeader = false)
         => EnqueueRead(revision: 0, deadlineMs, resumeOn, waitsForLeader);
 
-    /// <summary>Completes once <see cref="View"/> has reached that revision.</summary>
+    /// <summary>Completes once <see cref="View"/> has reached the given revision.</summary>
     /// <returns><see cref="RefusalReason.None"/>, or why the read is refused.</returns>
     public ValueTask<RefusalReason> WaitForRevisionAsync(long revision, long deadlineMs, ResumeOn resumeOn = ResumeOn.ThreadPool)
     {
@@ -153,24 +153,24 @@ public sealed class Replica
     }
 
     /// <summary>Changes the cluster's members through the leader. Completes when the change is committed and the configuration is no longer joint. If another
-    /// change is in progress, this one waits for it until <paramref name="deadlineMs"/>.</summary>
+    /// change is in progress, this change waits until <paramref name="deadlineMs"/>.</summary>
     public ValueTask<AdminOutcome> ChangeMembershipAsync(MembershipChange change, long deadlineMs)
         => SubmitAdminAction(new ChangeMembership(change), deadlineMs);
 
     /// <summary>Transfers leadership. Completes when another node leads, or when the transfer has failed.</summary>
-    /// <param name="target">The new leader; <see cref="NodeId.None"/> picks the best one.</param>
+    /// <param name="target">The new leader; <see cref="NodeId.None"/> picks the best candidate.</param>
     /// <param name="deadlineMs">A time on the clock that <see cref="RunOnce"/> gets, in milliseconds.</param>
     public ValueTask<AdminOutcome> TransferLeadershipAsync(NodeId target, long deadlineMs) => SubmitAdminAction(new TransferLeadership(target), deadlineMs);
 
-    /// <summary>Repairs the state of a quarantined member. Completes when the member serves again, or at <paramref name="deadlineMs"/> with the
-    /// progress so far. The repair then continues by itself; call this again to follow it.</summary>
+    /// <summary>Repairs the state of a quarantined member. Completes when the member serves again, or at <paramref name="deadlineMs"/> with the progress so
+    /// far. The repair then continues by itself; call this method again to get its progress.</summary>
     /// <param name="member">The member to repair.</param>
     /// <param name="trusts">True to accept the member's state as it is, unless a majority disagrees, instead of copying the leader's.</param>
     /// <param name="deadlineMs">A time on the clock that <see cref="RunOnce"/> gets, in milliseconds.</param>
     public ValueTask<AdminOutcome> RepairAsync(NodeId member, bool trusts, long deadlineMs) => SubmitAdminAction(new RepairState(member, trusts), deadlineMs);
 
-    /// <summary>Decodes and validates a complete frame on the calling thread, and queues it. The node keeps the memory. Calls for one connection must not
-    /// overlap.</summary>
+    /// <summary>Decodes and validates a complete frame on the calling thread, and queues it. The node keeps the frame's memory. Calls for one connection must
+    /// not overlap.</summary>
     /// <returns>Null if the frame is valid. Otherwise the error, and the connection must be closed.</returns>
     public string? Receive(NodeId from, PeerChannel channel, ReadOnlyMemory<byte> frame)
     {
@@ -197,7 +197,7 @@ public sealed class Replica
     /// <summary>Reports that a connection to a peer was opened or reopened.</summary>
     public void PeerConnected(NodeId peer, PeerChannel channel) => _inputs.AddEvent(new PeerChange(peer, channel, IsConnected: true));
 
-    /// <summary>Reports that a connection to a peer was lost, with everything queued on it.</summary>
+    /// <summary>Reports that a connection to a peer was lost, along with all frames queued on it.</summary>
     public void PeerLost(NodeId peer, PeerChannel channel) => _inputs.AddEvent(new PeerChange(peer, channel, IsConnected: false));
 
     /// <summary>Reports that the log writer has finished a request.</summary>
@@ -215,14 +215,14 @@ public sealed class Replica
     /// <summary>Runs one iteration of the event loop: handles every queued input, and applies committed entries for a few milliseconds. Event loop
     /// only.</summary>
     /// <param name="nowMs">Monotonic milliseconds.</param>
-    /// <param name="clock">Read again after the inputs are taken. Otherwise, if the thread was paused in between, a lease renewal could be dated before it was
-    /// sent. Null if no time passes during an iteration.</param>
+    /// <param name="clock">The clock, which is read again after the inputs are taken. Otherwise, if the thread was paused in between, a lease renewal could be
+    /// dated before it was sent. Null if no time passes during an iteration.</param>
     /// <returns>True if there was anything to do.</returns>
     /// <exception cref="RaftInvariantException">A safety rule is broken: the node must stop (exit code 5).</exception>
     /// <exception cref="LostEntriesException">The disk has lost data that it had confirmed: the node must stop (exit code 3).</exception>
     public bool RunOnce(long nowMs, NodeClock? clock = null) => _loop.Run(nowMs, clock);
 
-    /// <summary>On which threads callers continue. Event loop only.</summary>
+    /// <summary>Selects the threads on which callers' continuations run. Event loop only.</summary>
     internal ResumeMode ResumeMode
     {
         set => _loop.ResumeMode = value;

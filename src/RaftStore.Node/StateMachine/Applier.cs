@@ -5,20 +5,21 @@ namespace RaftStore.Node.StateMachine;
 
 /// <summary>Applies committed entries to the state machine, in order, and reports to the writes that wait for them. It stops after a few milliseconds, even in
 /// the middle of a batch or an entry, and continues in the next iteration. Event loop only, except for <see cref="Store"/>.</summary>
-/// <remarks>Readers see the state only between two batches, because a snapshot can only end there. The core counts entries as applied once readers see
-/// them.</remarks>
+/// <remarks>Readers see the state only between two batches, because a snapshot can only end at a batch boundary. The core counts entries as applied once
+/// readers see them.</remarks>
 #pragma warning disable CA1001 // The source of the token has no timer, and nobody waits on its handle: there is nothing to dispose of.
 internal sealed class Applier
 #pragma warning restore CA1001
 {
-    /// <summary>How long one iteration applies, in microseconds. Heartbeats, votes and responses wait meanwhile, and the rest of the iteration takes time too;
-    /// the event loop should be back at its inputs within 10 ms.</summary>
+    /// <summary>How long one iteration may apply entries, in microseconds. Heartbeats, votes and responses wait meanwhile, and the rest of the iteration takes
+    /// time too; the event loop should be back at its inputs within 10 ms.</summary>
     public const int SliceUs = 5000;
 
     /// <summary>How many versions to write or drop before checking the clock again. Each takes 1 to 4 µs.</summary>
     public const int VersionsAtOnce = 64;
 
-    /// <summary>An iteration reclaims memory for twice as long as it has applied, so that it keeps up, and at least for this many microseconds.</summary>
+    /// <summary>The minimum time that an iteration spends reclaiming memory, in microseconds. To keep up, it reclaims for twice as long as it applied
+    /// entries.</summary>
     private const int MinReclaimUs = 100;
 
     private readonly LoopContext _context;
@@ -68,7 +69,7 @@ internal sealed class Applier
     /// <summary>The last entry that readers can see; always the last one of its batch.</summary>
     public EntryId Last { get; private set; }
 
-    /// <summary>The cluster time of that entry's batch, in milliseconds.</summary>
+    /// <summary>The cluster time of the last visible batch, in milliseconds.</summary>
     public long ClusterTimeMs { get; private set; }
 
     /// <summary>The last entry that is certain to become visible. A snapshot that replaces this state must reach at least as far.</summary>
@@ -82,12 +83,12 @@ internal sealed class Applier
 
     private bool CanApply => _store is not null && (_batch is not null || (_core.NextToApply(_done.Index) is not null && !MustReclaim));
 
-    /// <summary>Applying waits while dropped versions fill the memory. Only the node's own snapshot can pin them for long.</summary>
+    /// <summary>True if applying must wait because dropped versions fill the memory. Only the node's own snapshot can pin those versions for long.</summary>
     private bool MustReclaim => _store!.MemoryBytes > _context.Options.MaxStoreBytes && (_store.HasGarbage || _store.Reclaim(0, isMemoryShort: true));
 
     /// <summary>Applies the next entries for at most <see cref="SliceUs"/>. Readers see a batch as a whole, before any of its writers gets a
     /// response.</summary>
-    /// <returns>True if readers see more than after the last call: entries, or a snapshot.</returns>
+    /// <returns>True if new entries or a new snapshot have become visible since the last call.</returns>
     public bool Apply()
     {
         bool isReplaced = _isReplaced;
@@ -128,7 +129,7 @@ internal sealed class Applier
         return isReplaced || Last != before;
     }
 
-    /// <summary>Drops the state, to free memory for the snapshot that replaces it. Until that is loaded, nothing is applied.</summary>
+    /// <summary>Drops the state, to free memory for the snapshot that replaces it. Until the snapshot is loaded, nothing is applied.</summary>
     /// <param name="snapshotIndex">The last entry of that snapshot.</param>
     /// <returns>The dropped state, for another thread to dispose of; null if there was none.</returns>
     public KvStore? DropState(long snapshotIndex)
@@ -138,17 +139,17 @@ internal sealed class Applier
         _isInEntry = false;
         _store = null;
 
-        // An earlier snapshot may be dropped again before any iteration has reported it.
+        // The state of an earlier snapshot may be dropped before any iteration has reported its installation.
         _isReplaced = false;
 
-        // Cancels all reads that still use it. They run on their own threads.
+        // Cancel all reads that still use the dropped state. They run on their own threads.
         _ = _dropped.CancelAsync();
         _dropped = new CancellationTokenSource();
         _writes.SnapshotInstalled(snapshotIndex);
         return dropped;
     }
 
-    /// <summary>Installs the state of a snapshot. It must reach further than the dropped state, or equally far if that state was corrupt.</summary>
+    /// <summary>Installs the state of a snapshot. Its index must be higher than the dropped state's, or may be equal if that state was corrupt.</summary>
     public void Install(KvStore store, SnapshotMetadata metadata)
     {
         Invariant.Check(_store is null, $"a snapshot of {metadata.LastIncluded} cannot be installed before the state at {Last} is dropped");
@@ -176,7 +177,7 @@ internal sealed class Applier
         }
     }
 
-    /// <summary>Frees the memory of dropped versions. Only between two batches.</summary>
+    /// <summary>Frees the memory of dropped versions. Call this only between two batches.</summary>
     private void Reclaim()
     {
         if (_store?.Reclaim(VersionsAtOnce / 4, IsMemoryShort) == true)
@@ -202,7 +203,7 @@ internal sealed class Applier
     }
 
     /// <summary>Continues a batch until its end or the given time.</summary>
-    /// <returns>True at its end.</returns>
+    /// <returns>True if the batch is finished.</returns>
     private bool TryFinish(EntryBatch batch, long endUs)
     {
         do
@@ -223,7 +224,7 @@ internal sealed class Applier
     }
 
     /// <summary>Begins or continues an entry.</summary>
-    /// <returns>True at its end.</returns>
+    /// <returns>True if the entry is finished.</returns>
     private bool TryFinishEntry(EntryBatch batch, out KvResult result)
     {
         try

@@ -2,7 +2,7 @@ using RaftStore.Node.Loop;
 
 namespace RaftStore.Node.StateMachine;
 
-/// <summary>Records the state hash next to the log at every tick, and when the node stops. The next start checks its replay against it. Event loop
+/// <summary>Records the state hash next to the log at every tick, and when the node stops. The next start checks its replay against this hash. Event loop
 /// only.</summary>
 internal sealed class Checkpointer(LoopContext context, Applier applier, LogWriter log) : LoopComponent
 {

@@ -25,7 +25,7 @@ internal sealed class IdleCores : IDisposable
     private double _elapsedSeconds;
     private int _samples;
 
-    /// <param name="policy">Told once a second.</param>
+    /// <param name="policy">Receives the number of idle cores once a second.</param>
     /// <param name="requests">Returns the number of pending requests; called on the thread pool.</param>
     public IdleCores(InlinePolicy policy, Func<int> requests, IProcessTuning? tuning)
     {
@@ -50,8 +50,8 @@ internal sealed class IdleCores : IDisposable
     }
 
     /// <summary>Reads <c>/proc/stat</c>, or another file like it.</summary>
-    /// <returns>0 if the file cannot be read, because the system has none or hides it, or too many files are open. Then no core counts as idle, and the event
-    /// loop's thread does everything.</returns>
+    /// <returns>0 if the file cannot be read, because it is missing or hidden, or too many files are open. Then no core counts as idle, and the event loop's
+    /// thread does everything.</returns>
     internal static double IdleSeconds(string path = "/proc/stat")
     {
         try

@@ -6,15 +6,15 @@ namespace RaftStore.Node.Threads;
 /// syncs are slow, or the loop's thread is busy while other cores are idle. Thread-safe, unless marked otherwise.</summary>
 internal sealed class InlinePolicy
 {
-    /// <summary>A write that takes longer than this delays the event loop by more than waking another thread costs.</summary>
+    /// <summary>A log write that takes longer than this is slow: running it inline would cost the event loop more than waking another thread.</summary>
     private const long SlowMicroseconds = 4000;
 
-    /// <summary>Below this, writes run inline again. The gap between the two thresholds prevents flapping.</summary>
+    /// <summary>Once the average log write takes less than this, writes run inline again. The gap between the two thresholds prevents flapping.</summary>
     private const long QuickMicroseconds = 1500;
 
     private const double FullShare = 0.8;
 
-    /// <summary>Less than half of <see cref="FullShare"/>, because the loop's thread is less busy once work is offloaded.</summary>
+    /// <summary>Offloading ends below this load. It is under half of <see cref="FullShare"/>, because offloading itself lowers the load.</summary>
     private const double LightShare = 0.35;
 
     private long _averageMicroseconds;
@@ -26,7 +26,7 @@ internal sealed class InlinePolicy
     /// <summary>True if the event loop's thread writes the log.</summary>
     public bool WritesInline => !_isSlow && !_isOffloading;
 
-    /// <summary>On which threads callers continue.</summary>
+    /// <summary>Selects the threads on which callers' continuations run.</summary>
     public ResumeMode ResumeMode => _isOffloading ? ResumeMode.NoneInline : ResumeMode.SomeInline;
 
     /// <summary>Records the duration of a write with its sync. Called by the thread that writes the log.</summary>

@@ -1,14 +1,12 @@
 namespace RaftStore.Node.Threads;
 
 /// <summary>Decides which of a node's two main threads runs the event loop and which writes the log.</summary>
-/// <remarks>
-/// While syncs are quick, one thread does both in turn and the other sleeps: waking a thread costs more than a quick sync, and what arrives during the sync
-/// becomes the next batch. A sync that hangs cannot be interrupted, so the event loop moves instead: the sleeping thread takes it over, and the first one stays
-/// with the log.
-/// </remarks>
+/// <remarks> While syncs are quick, one thread does both in turn and the other sleeps: waking a thread costs more than a quick sync, and the writes that arrive
+/// during the sync become the next batch. A sync that hangs cannot be interrupted, so the event loop moves instead: the sleeping thread takes over the loop,
+/// and the blocked thread keeps writing the log. </remarks>
 internal sealed class ThreadRoles(Func<long> nowMs)
 {
-    /// <summary>How long a write may block the event loop before the other thread takes it over: a fifth of the heartbeat interval.</summary>
+    /// <summary>How long a write may block the event loop before the other thread takes over the loop: a fifth of the heartbeat interval.</summary>
     public const int TakeOverMs = 20;
 
     private const long NotWriting = -1;
@@ -21,7 +19,7 @@ internal sealed class ThreadRoles(Func<long> nowMs)
     private bool _isOver;
     private long _loopWritesSinceMs = NotWriting;
 
-    /// <summary>Waits until there is work for the calling thread, which has none now.</summary>
+    /// <summary>Blocks the calling idle thread until there is a role for it.</summary>
     public ThreadRole Await()
     {
         lock (_gate)
@@ -39,7 +37,7 @@ internal sealed class ThreadRoles(Func<long> nowMs)
     }
 
     /// <summary>Called by the event loop's thread before it writes the log itself.</summary>
-    /// <returns>False if the other thread has the log and will write.</returns>
+    /// <returns>False if the other thread owns the log and will do the write.</returns>
     public bool TryBeginWriting()
     {
         lock (_gate)
@@ -56,7 +54,7 @@ internal sealed class ThreadRoles(Func<long> nowMs)
     }
 
     /// <summary>Called by the event loop's thread after it has written.</summary>
-    /// <returns>False if the write took so long that the other thread now runs the event loop. The caller then stays with the log.</returns>
+    /// <returns>False if the write took so long that the other thread now runs the event loop. The caller then keeps writing the log.</returns>
     public bool EndWriting()
     {
         lock (_gate)
@@ -85,8 +83,8 @@ internal sealed class ThreadRoles(Func<long> nowMs)
         }
     }
 
-    /// <summary>Called by the log's thread to become idle, unless there is something to write, which the event loop may be counting on.</summary>
-    /// <returns>True if it is idle now.</returns>
+    /// <summary>Called by the log's thread to become idle. The thread keeps its role if writes are pending, because the event loop may rely on it.</summary>
+    /// <returns>True if the thread is idle now.</returns>
     public bool TryLeaveLog(Func<bool> hasWork)
     {
         lock (_gate)
@@ -133,7 +131,7 @@ internal sealed class ThreadRoles(Func<long> nowMs)
 
         if (_loopWritesSinceMs != NotWriting && nowMs() - _loopWritesSinceMs >= TakeOverMs)
         {
-            // The other thread keeps the log.
+            // Take over the event loop. The thread that is blocked in the write keeps writing the log.
             _loopWritesSinceMs = NotWriting;
             return ThreadRole.EventLoop;
         }

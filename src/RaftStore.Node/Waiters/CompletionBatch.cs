@@ -3,17 +3,17 @@ using System.Diagnostics;
 
 namespace RaftStore.Node.Waiters;
 
-/// <summary>On which threads callers continue.</summary>
+/// <summary>Selects the threads on which callers' continuations run.</summary>
 internal enum ResumeMode
 {
-    /// <summary>All on the event loop's thread, because a simulation has no other.</summary>
+    /// <summary>All continuations run on the event loop's thread, because a simulation has no other thread.</summary>
     AllInline,
 
-    /// <summary>Those that allow it on the event loop's thread, for up to <see cref="CompletionBatch.MaxInlineMs"/> after an iteration; all others on the
-    /// thread pool.</summary>
+    /// <summary>Continuations that allow it run on the event loop's thread, for up to <see cref="CompletionBatch.MaxInlineMs"/> after an iteration. All other
+    /// continuations run on the thread pool.</summary>
     SomeInline,
 
-    /// <summary>All on the thread pool.</summary>
+    /// <summary>All continuations run on the thread pool.</summary>
     NoneInline,
 }
 
@@ -21,10 +21,10 @@ internal enum ResumeMode
 /// callers. Event loop only.</summary>
 internal sealed class CompletionBatch
 {
-    /// <summary>How long callers may run on the event loop's thread after an iteration. The rest go to the thread pool.</summary>
+    /// <summary>How long continuations may run on the event loop's thread after an iteration. The rest go to the thread pool.</summary>
     public const int MaxInlineMs = 5;
 
-    /// <summary>How many callers share a work item. More would save work items, but then a large batch would not be spread over all processors.</summary>
+    /// <summary>How many callers share a work item. A higher number would save work items, but would not spread a large batch over all processors.</summary>
     private const int WorkItemLength = 64;
 
     /// <summary>Maximum number of work items to keep for reuse.</summary>
@@ -34,7 +34,7 @@ internal sealed class CompletionBatch
     private readonly List<ICompletion> _inline = [];
     private WorkItem? _current;
 
-    /// <summary>On which threads callers continue.</summary>
+    /// <summary>Selects the threads on which callers' continuations run.</summary>
     public ResumeMode Mode { get; set; }
 
     /// <summary>Work items passed to the thread pool so far.</summary>
@@ -98,7 +98,7 @@ internal sealed class CompletionBatch
         }
     }
 
-    /// <summary>One work item: several callers, one after the other.</summary>
+    /// <summary>A thread pool work item that resumes several callers in turn.</summary>
     private sealed class WorkItem(ConcurrentQueue<WorkItem> kept) : IThreadPoolWorkItem
     {
         private readonly ICompletion?[] _completions = new ICompletion?[WorkItemLength];

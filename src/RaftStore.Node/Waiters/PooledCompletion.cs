@@ -22,13 +22,13 @@ internal abstract class PooledCompletion<TResult> : Waiter, ICompletion
     /// <summary>The result that <see cref="Deliver"/> gives to the caller.</summary>
     public TResult? Result { get; set; }
 
-    /// <summary>Makes the task that the caller awaits. Call this once each time after taking this from its pool.</summary>
+    /// <summary>Creates the task that the caller awaits. Call this method once each time the waiter is taken from its pool.</summary>
     public ValueTask<TResult> CreateTask() => _source.CreateTask(Timeout.InfiniteTimeSpan, CancellationToken.None);
 
     /// <inheritdoc/>
     public void Deliver() => _source.TrySetResult(Result!);
 
-    /// <summary>Clears everything for the next caller and returns to the pool.</summary>
+    /// <summary>Clears the waiter for the next caller and returns it to the pool.</summary>
     public void Reset()
     {
         _source.Reset();
@@ -36,7 +36,7 @@ internal abstract class PooledCompletion<TResult> : Waiter, ICompletion
         Recycle();
     }
 
-    /// <summary>Clears the fields of the derived class and returns to the pool.</summary>
+    /// <summary>Clears the fields of the derived class and returns the waiter to the pool.</summary>
     protected abstract void Recycle();
 
     private sealed class Source(PooledCompletion<TResult> owner) : ValueTaskCompletionSource<TResult>(runContinuationsAsynchronously: false)

@@ -1,13 +1,13 @@
 namespace RaftStore.Node.Waiters;
 
-/// <summary>The deadlines of all waiters, in slots of 16 ms. Adding and removing take constant time, however many there are. A deadline never fires early, and
-/// at most one slot and one tick of the event loop late. Event loop only.</summary>
+/// <summary>The deadlines of all waiters, in slots of 16 ms. Adding and removing take constant time, however many waiters there are. A deadline never fires
+/// early, and at most one slot and one tick of the event loop late. Event loop only.</summary>
 internal sealed class TimerWheel
 {
-    /// <summary>The length of a slot, as a power of two of milliseconds.</summary>
+    /// <summary>The base-2 logarithm of a slot's length in milliseconds.</summary>
     private const int SlotShift = 4;
 
-    /// <summary>512 slots are one round of 8 s, longer than the usual request timeout. A later deadline is checked once per round.</summary>
+    /// <summary>512 slots make one turn of the wheel 8 s, longer than the usual request timeout. A later deadline is checked once per turn.</summary>
     private const int SlotCount = 512;
 
     private readonly Waiter?[] _first = new Waiter?[SlotCount];

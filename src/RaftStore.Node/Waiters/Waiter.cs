@@ -7,10 +7,10 @@ internal abstract class Waiter
     /// <summary>The request's deadline, on the event loop's clock in milliseconds.</summary>
     public long DeadlineMs { get; set; }
 
-    /// <summary>The thread on which its caller continues.</summary>
+    /// <summary>The thread on which the request's caller continues.</summary>
     public ResumeOn ResumeOn { get; set; }
 
-    /// <summary>True to wait until the deadline even if the cluster has been without a leader for long.</summary>
+    /// <summary>True to wait until the deadline even if the cluster has had no leader for a long time.</summary>
     public bool WaitsForLeader { get; set; }
 
     /// <summary>The waiter's slot in the timer wheel; -1 if it has none.</summary>
@@ -20,7 +20,7 @@ internal abstract class Waiter
 
     public Waiter? WheelPrevious { get; set; }
 
-    /// <summary>The <see cref="WaiterList{T}"/> that it is in, or null.</summary>
+    /// <summary>The <see cref="WaiterList{T}"/> that contains this waiter, or null.</summary>
     public object? List { get; set; }
 
     public Waiter? ListNext { get; set; }

@@ -3,13 +3,13 @@ namespace RaftStore.Node.Waiters;
 /// <summary>The stages of a write.</summary>
 internal enum WriteStage : byte
 {
-    /// <summary>Not proposed or forwarded yet. If the caller stops waiting now, it was certainly not applied.</summary>
+    /// <summary>The write is not proposed or forwarded yet. If the caller stops waiting now, the write was certainly not applied.</summary>
     Waiting,
 
     /// <summary>The write is in this node's log.</summary>
     Proposed,
 
-    /// <summary>The entry at its index is applied, so its outcome is known; readers will see it in a moment.</summary>
+    /// <summary>The entry at the write's index is applied, so the outcome is known, but readers cannot see the entry yet.</summary>
     Applied,
 
     /// <summary>The write was sent to the leader.</summary>
@@ -24,13 +24,13 @@ internal sealed class WriteWaiter(WaiterPool<WriteWaiter> pool) : PooledCompleti
 {
     public ReadOnlyMemory<byte> Command { get; set; }
 
-    /// <summary>Bytes that count against the input queue's limit; 0 once they no longer do.</summary>
+    /// <summary>Bytes that count against the input queue's limit; 0 once they are released.</summary>
     public long HeldBytes { get; set; }
 
-    /// <summary>The node that forwarded it; none if the caller is on this node.</summary>
+    /// <summary>The node that forwarded the write; none if the caller is on this node.</summary>
     public NodeId Origin { get; set; }
 
-    /// <summary>The id that <see cref="Origin"/> gave it.</summary>
+    /// <summary>The id that <see cref="Origin"/> assigned to the write.</summary>
     public ulong OriginId { get; set; }
 
     public WriteStage Stage { get; set; }
@@ -41,13 +41,13 @@ internal sealed class WriteWaiter(WaiterPool<WriteWaiter> pool) : PooledCompleti
     /// <summary>While proposed, the entry's term.</summary>
     public long Term { get; set; }
 
-    /// <summary>While forwarded, the node that it was sent to.</summary>
+    /// <summary>While the write is forwarded, the node that it was sent to.</summary>
     public NodeId ForwardedTo { get; set; }
 
-    /// <summary>While forwarded, when it was sent, on the event loop's clock in milliseconds.</summary>
+    /// <summary>While the write is forwarded, the time when it was sent, on the event loop's clock in milliseconds.</summary>
     public long ForwardedMs { get; set; }
 
-    /// <summary>The next in the same chain of <see cref="Writes.WriteTable"/>.</summary>
+    /// <summary>The next write in the same hash chain of <see cref="Writes.WriteTable"/>.</summary>
     public WriteWaiter? TableNext { get; set; }
 
     /// <summary>The outcome to deliver once the write is visible to readers.</summary>

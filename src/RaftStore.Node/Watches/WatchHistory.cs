@@ -2,20 +2,20 @@ using RaftStore.Kv.Mvcc;
 
 namespace RaftStore.Node.Watches;
 
-/// <summary>Reads what a watch missed from the store's history.</summary>
+/// <summary>Reads the changes that a watch has missed, using the store's history.</summary>
 public static class WatchHistory
 {
     /// <summary>How much memory the messages of one read usually take, in bytes. Between two reads the watch keeps nothing in the store.</summary>
     public const long PieceBytes = 256 << 10;
 
-    /// <summary>How many changes are looked at in one read, whether or not the watch reports them, unless one revision has more.</summary>
+    /// <summary>The maximum number of changes that one read scans, whether or not the watch reports them. A single revision may exceed it.</summary>
     private const int PieceChanges = 100_000;
 
     /// <summary>Reads the messages after a revision.</summary>
-    /// <param name="after">At least the revision before the reader's first change.</param>
+    /// <param name="after">The revision after which to start. It must be at least the revision before the reader's first change.</param>
     /// <param name="into">An empty list that receives the messages.</param>
     /// <param name="maxBytes">The limit for the total <see cref="WatchMessage.MemoryBytes"/> of the messages.</param>
-    /// <returns>The revision up to which the changes were read. If the first message does not fit, also the bytes that it needs; otherwise 0.</returns>
+    /// <returns>The last revision read, and the bytes that the first message needs if it does not fit (otherwise 0).</returns>
     /// <exception cref="RevisionCompactedException">The changes were compacted.</exception>
     public static (long Revision, long NeededBytes) Read(KvReader reader, WatchQuery query, long after, List<WatchMessage> into, long maxBytes = PieceBytes)
     {
@@ -36,7 +36,7 @@ public static class WatchHistory
             changes++;
             if (query.Wants(change.Item))
             {
-                // As in etcd, what a compacted revision replaced is not reported.
+                // As in etcd, a change at a compacted revision is reported without its previous value.
                 bool withPrevious = query.WantsPrevious && message.Revision > reader.View.CompactedRevision;
                 int previousBytes = withPrevious && change.TryGetPrevious(out KvItemSpan previous) ? previous.Length : 0;
                 messageBytes += WatchedChange.MemoryOf(1, change.Item.Length + previousBytes);
@@ -46,7 +46,7 @@ public static class WatchHistory
                 }
             }
 
-            // A first message that does not fit is still measured.
+            // Keep scanning a first message that does not fit, to report how many bytes it needs.
             return doneBytes + messageBytes <= maxBytes || into.Count == 0;
         });
 

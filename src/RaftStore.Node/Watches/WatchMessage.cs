@@ -4,16 +4,16 @@ namespace RaftStore.Node.Watches;
 
 /// <summary>One change of a key. It is copied out of the store once, and shared by the watches that report it.</summary>
 /// <param name="Item">The new version. After a deletion it has no value, and its version is 0.</param>
-/// <param name="Previous">What was replaced or deleted, if the watch wants it and there was anything.</param>
+/// <param name="Previous">The version that was replaced or deleted; null if there was none or the watch does not want it.</param>
 public sealed record WatchedChange(KvItem Item, KvItem? Previous)
 {
-    /// <summary>The estimated memory of a change beyond two copies of its keys and values, in bytes.</summary>
+    /// <summary>The estimated memory that a change takes in addition to two copies of its keys and values, in bytes.</summary>
     private const int OverheadBytes = 320;
 
     /// <summary>The cached encoding for etcd's API; null until a watch has encoded the change.</summary>
     public byte[]? Encoded { get; set; }
 
-    /// <summary>Bytes of its keys and values.</summary>
+    /// <summary>The total length of the change's keys and values, in bytes.</summary>
     public long Bytes => (long)Item.Key.Length + Item.Value.Length + (Previous is { } previous ? previous.Key.Length + previous.Value.Length : 0);
 
     /// <summary>The estimated memory of changes with their encodings, in bytes.</summary>
@@ -38,20 +38,20 @@ public sealed class WatchMessage(long revision)
     /// <summary>The revision's changes, in the order in which they were made.</summary>
     public IReadOnlyList<WatchedChange> Changes => _changes;
 
-    /// <summary>Bytes of its keys and values.</summary>
+    /// <summary>The total length of the message's keys and values, in bytes.</summary>
     public long Bytes { get; private set; }
 
     /// <summary>The estimated memory of the message with its encodings, in bytes.</summary>
     public long MemoryBytes => WatchedChange.MemoryOf(_changes.Count, Bytes);
 
-    /// <summary>Adds a change. Only before the message is published.</summary>
+    /// <summary>Adds a change. Call this only before the message is published.</summary>
     public void Add(WatchedChange change)
     {
         _changes.Add(change);
         Bytes += change.Bytes;
     }
 
-    /// <summary>Encodes the message for the first watch that sends it, and returns the same bytes to the others.</summary>
+    /// <summary>Encodes the message for the first watch that sends it, and returns the same bytes to all later watches.</summary>
     public Task<byte[]> EncodeOnceAsync(Func<WatchMessage, Task<byte[]>> encode)
     {
         if (Volatile.Read(ref _encoded) is { } done)

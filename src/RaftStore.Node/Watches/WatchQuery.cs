@@ -14,20 +14,20 @@ public sealed class WatchQuery(KeyRange keys)
     /// <summary>False to leave out deletions.</summary>
     public bool HasDeletes { get; init; } = true;
 
-    /// <summary>True to report what was replaced or deleted, too.</summary>
+    /// <summary>True to also report the version that a change replaced or deleted.</summary>
     public bool WantsPrevious { get; init; }
 
     /// <summary>True to leave out values.</summary>
     public bool KeysOnly { get; init; }
 
-    /// <summary>True for keys and values as plain strings, where they are valid UTF-8.</summary>
+    /// <summary>True to report keys and values as plain strings, where they are valid UTF-8.</summary>
     public bool Utf8 { get; init; }
 
     /// <summary>Whether a change belongs to this watch.</summary>
     public bool Wants(in KvItemSpan change) => (change.Version == 0 ? HasDeletes : HasPuts) && Keys.Contains(change.Key);
 
     /// <summary>Orders queries by the start of their keys, and then by everything else.</summary>
-    /// <returns>0 if they are equal.</returns>
+    /// <returns>0 if the queries are equal.</returns>
     public static int Compare(WatchQuery left, WatchQuery right)
     {
         int order = left.Keys.Start.Span.SequenceCompareTo(right.Keys.Start.Span);

@@ -3,13 +3,13 @@ namespace RaftStore.Node.Writes;
 /// <summary>Measures how long a leader's proposals take to commit. Event loop only.</summary>
 internal sealed class CommitTimer(RaftNode core, INodeObserver observer, Func<long> microseconds)
 {
-    // Bounded by the limit on unapplied entries.
+    // The limit on unapplied entries also bounds this queue.
     private readonly Queue<(EntryId Last, long ProposedUs)> _pending = new();
 
     /// <summary>Starts timing a proposal that ends with the entry <paramref name="last"/>.</summary>
     public void Proposed(EntryId last) => _pending.Enqueue((last, microseconds()));
 
-    /// <summary>Reports the proposals that are committed now. Those of an earlier term are dropped, because they may have been overwritten.</summary>
+    /// <summary>Reports the proposals that are committed now. Proposals of an earlier term are dropped, because they may have been overwritten.</summary>
     public void ReportCommitted()
     {
         while (_pending.TryPeek(out (EntryId Last, long ProposedUs) oldest) && (oldest.Last.Term != core.Term || oldest.Last.Index <= core.CommitIndex))

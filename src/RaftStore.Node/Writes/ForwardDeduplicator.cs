@@ -3,25 +3,25 @@ namespace RaftStore.Node.Writes;
 /// <summary>What a leader knows about an incoming forwarded command.</summary>
 internal enum ForwardVerdict
 {
-    /// <summary>This is the first copy.</summary>
+    /// <summary>The command has arrived for the first time.</summary>
     New,
 
-    /// <summary>Another copy may have arrived before, so this one must get no response.</summary>
+    /// <summary>The command may have arrived before, so this copy must get no response.</summary>
     MaybeDuplicate,
 }
 
-/// <summary>Accepts each forwarded command only once, so that at-most-once does not depend on the transport. Each command names the term whose leader it is
-/// for. Commands are remembered for the last terms that this run of the node has led. Commands for any other term get no response: "not applied" might be true
-/// for a duplicate but false for the original. Event loop only.</summary>
+/// <summary>Accepts each forwarded command only once, so that at-most-once does not depend on the transport. Each command names the term in which the receiver
+/// must lead. Commands are remembered for the last terms that this run of the node has led. Commands for any other term get no response: "not applied" might be
+/// true for a duplicate but false for the original. Event loop only.</summary>
 internal sealed class ForwardDeduplicator
 {
-    /// <summary>How many ids below a sender's newest one are remembered: far more than can overtake each other on the way.</summary>
+    /// <summary>How many ids before a sender's newest id are remembered. The window is far larger than any reordering in transit.</summary>
     private const int WindowIds = 1 << 16;
 
     /// <summary>How many terms are remembered. A sender that is further behind gets no response and times out.</summary>
     private const int MaxTerms = 4;
 
-    /// <summary>The maximum number of senders to remember over all these terms. A restarted member counts as a new sender. Each takes 8 KiB.</summary>
+    /// <summary>The maximum number of senders to remember across all terms. A restarted member counts as a new sender. Each sender takes 8 KiB.</summary>
     public const int MaxSenders = 128;
 
     private readonly List<long> _terms = [];
@@ -30,7 +30,7 @@ internal sealed class ForwardDeduplicator
     /// <summary>The number of remembered senders.</summary>
     public int SenderCount => _senders.Count;
 
-    /// <summary>Starts remembering commands for that term, because this node leads it.</summary>
+    /// <summary>Starts remembering the commands of a term in which this node has become leader.</summary>
     public void Lead(long term)
     {
         if (_terms.Count > 0 && _terms[^1] == term)
@@ -47,7 +47,7 @@ internal sealed class ForwardDeduplicator
         _terms.Add(term);
     }
 
-    /// <summary>True if this run of the node remembers the commands of that term.</summary>
+    /// <summary>True if this node has led the term since it started, and still remembers that term's commands.</summary>
     public bool Remembers(long term) => _terms.Contains(term);
 
     /// <summary>Checks a command and remembers it.</summary>
@@ -77,7 +77,7 @@ internal sealed class ForwardDeduplicator
         return sender;
     }
 
-    /// <summary>The ids that one run of a member has used, with one bit for each of the latest.</summary>
+    /// <summary>The ids that a member has used since it started, with one bit for each recent id.</summary>
     private sealed class Sender(long term, NodeId from, ulong run)
     {
         private readonly ulong[] _seen = new ulong[WindowIds / 64];

@@ -4,8 +4,8 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Writes;
 
-/// <summary>The leader's side of forwarding. Accepts each write from another member once, and only as leader of the term that it is meant for; refuses all
-/// others. Event loop only.</summary>
+/// <summary>The leader's side of forwarding. Accepts each write from another member once, and only if this node leads in the write's term. Other writes are
+/// refused. Event loop only.</summary>
 /// <param name="responder">Sends the refusals.</param>
 /// <param name="accept">Receives the writes to propose.</param>
 internal sealed class ForwardHandler(LoopContext context, WaiterPool<WriteWaiter> pool, ForwardResponder responder, Action<WriteWaiter> accept)
@@ -24,10 +24,10 @@ internal sealed class ForwardHandler(LoopContext context, WaiterPool<WriteWaiter
         _ => throw new NotSupportedException($"Unknown certainty {outcome.Certainty}."),
     };
 
-    /// <summary>Starts accepting commands for that term, because this node leads it.</summary>
+    /// <summary>Starts accepting commands for a term in which this node has become leader.</summary>
     public void Lead(long term) => _deduplicator.Lead(term);
 
-    /// <summary>Handles writes from another node. A node that is not a member gets no response.</summary>
+    /// <summary>Handles writes from another node. A non-member gets no response.</summary>
     public void Handle(ForwardInput input)
     {
         ForwardRequest request = input.Request;
@@ -46,7 +46,7 @@ internal sealed class ForwardHandler(LoopContext context, WaiterPool<WriteWaiter
             Release(command, isAdmitted);
             if (isNew)
             {
-                // This refusal is certain, because no copy came before, and a later one will not be accepted.
+                // The command will certainly not be applied: no copy of it arrived before, and no later copy will be accepted.
                 responder.Add(request.From, command.Id, leadsTerm ? OutcomeOf(input.Refusal) : ForwardOutcome.NotLeader);
             }
         }

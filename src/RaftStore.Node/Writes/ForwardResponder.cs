@@ -44,8 +44,8 @@ internal sealed class ForwardResponder(LoopContext context)
     /// <summary>Caches a response without sending it, for a later query.</summary>
     public void Remember(NodeId to, in ForwardedResult response) => PeerOf(to).Recent.Add(response);
 
-    /// <summary>Resends the cached responses that a member queries. They use the control channel, because the bulk channel may be broken or full. "Unknown"
-    /// stays on the bulk channel, so that it cannot overtake a real response that is only slow.</summary>
+    /// <summary>Resends the cached responses that a member queries. They use the control channel, because the bulk channel may be broken or full. An "unknown"
+    /// outcome stays on the bulk channel, so that it cannot overtake a real response that is only slow.</summary>
     public void Resend(ForwardQuery query)
     {
         RecentResponses recent = PeerOf(query.From).Recent;
@@ -64,7 +64,7 @@ internal sealed class ForwardResponder(LoopContext context)
         static bool IsUnknown(ForwardedResult response) => response.Outcome == ForwardOutcome.Unknown;
     }
 
-    /// <summary>Sends all collected responses. A member queries those that get lost.</summary>
+    /// <summary>Sends all collected responses. If a response gets lost, the member asks for it again.</summary>
     public void Flush()
     {
         _iterationBytes = 0;
@@ -86,7 +86,7 @@ internal sealed class ForwardResponder(LoopContext context)
 
     private void Send(NodeId to, PeerChannel channel, FrameKind kind, List<ForwardedResult> results)
     {
-        // Builds from before rules version 2 refuse a frame with the index.
+        // Builds from before rules version 2 refuse a frame that includes the applied index.
         long appliedIndex = context.Rules >= RulesVersion.V2 ? context.Core.AppliedIndex : 0;
         Envelope envelope = context.Outbox.EnvelopeFor(context.Core, to);
         context.Outbox.Send(to, channel, ForwardCodec.Encode(envelope, CollectionsMarshal.AsSpan(results), kind, appliedIndex));

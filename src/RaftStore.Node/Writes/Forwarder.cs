@@ -6,16 +6,16 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Writes;
 
-/// <summary>Forwards writes to the leader, many per frame, and tracks them until it responds. A write is sent again only if the leader refused it, or if it was
-/// certainly not sent. Event loop only.</summary>
-/// <remarks>The caller gets its result once this node has applied the write too, so that a stale read here shows it.</remarks>
+/// <summary>Forwards writes to the leader, many per frame, and tracks them until the leader responds. A write is sent again only if the leader refused it, or
+/// if it was certainly not sent. Event loop only.</summary>
+/// <remarks>The caller gets its result once this node has applied the write too, so that a stale read on this node sees the write.</remarks>
 internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> waiting, WriteFinisher finish)
 {
-    /// <summary>How many heartbeat intervals to wait for responses from a former leader. If it is alive and hears from the new leader, it responds within one
-    /// or two.</summary>
+    /// <summary>How many heartbeat intervals to wait for responses from a former leader. A former leader that is alive and hears from the new leader responds
+    /// within one or two intervals.</summary>
     private const int LateHeartbeats = 5;
 
-    /// <summary>A response is overdue after this many heartbeat intervals. Most arrive within one.</summary>
+    /// <summary>A response is overdue after this many heartbeat intervals. Most responses arrive within one interval.</summary>
     private const int OverdueHeartbeats = 2;
 
     private readonly WriteTable _pending = new();
@@ -59,7 +59,7 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
             {
                 if (IsOverdue(write))
                 {
-                    // More responses may be lost than one query can list.
+                    // Query again at once, because more responses may have been lost than one query can list.
                     _nextQueryMs = context.NowMs;
                 }
 
@@ -87,7 +87,7 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
         }
     }
 
-    // The responses are lost with the connection. The writes may have been applied, or may still be.
+    // The responses are lost with the connection. The writes may have been applied, or may still be applied later.
     private void GiveUp(NodeId peer)
     {
         for (WriteWaiter? write = _pending.First; write is not null;)
@@ -103,7 +103,7 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
         }
     }
 
-    /// <summary>Queries overdue responses, and gives up on those from former leaders.</summary>
+    /// <summary>Asks the leader for overdue responses, and stops waiting for responses from former leaders.</summary>
     public void Tick()
     {
         if (_followed != (context.Core.Leader, context.Core.Term))
@@ -246,7 +246,7 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
                 _committed.Add(write);
                 break;
             case ForwardOutcome.NotLeader or ForwardOutcome.ShuttingDown:
-                // The write was certainly not applied, so another leader may get it at once; the same leader only after a pause.
+                // The write was certainly not applied. It is retried at once with a new leader, or after a delay with the same leader.
                 _retryDelay.Begin(context.Core, context.NowMs);
                 write.Stage = WriteStage.Waiting;
                 waiting.Add(write);

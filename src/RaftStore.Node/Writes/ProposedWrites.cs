@@ -3,27 +3,27 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Writes;
 
-/// <summary>Writes whose entries are in this node's log, until readers see their effect and their callers have a response. Event loop only.</summary>
+/// <summary>Tracks writes whose entries are in this node's log, until they are visible and their callers have a response. Event loop only.</summary>
 /// <param name="retry">Receives writes of local callers that were certainly not applied, to try them again.</param>
 /// <param name="finish">Ends a write that is no longer in any list.</param>
 internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> retry, WriteFinisher finish)
 {
-    // By index, until the entry there is applied.
+    // The writes whose entries are not applied yet, by log index.
     private readonly WriteTable _inLog = new();
 
-    // Applied, but not visible to readers yet.
+    // The writes that are applied but not visible to readers yet.
     private readonly List<WriteWaiter> _applied = [];
 
     public int Count => _inLog.Count + _applied.Count;
 
-    /// <summary>Adds a proposed write. Its entry has that index, and the term stored in the write.</summary>
+    /// <summary>Adds a proposed write, whose entry is identified by the given index and the term stored in the write.</summary>
     public void Add(long index, WriteWaiter write)
     {
         write.Stage = WriteStage.Proposed;
         _inLog.Add(index, write);
     }
 
-    /// <summary>Records an applied entry. <see cref="StatePublished"/> reports it to the writes at its index.</summary>
+    /// <summary>Records an applied entry. <see cref="StatePublished"/> later completes the writes at the entry's index.</summary>
     public void EntryApplied(EntryId entry, in KvResult result)
     {
         if (_inLog.Count == 0)
@@ -59,8 +59,8 @@ internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> re
         _applied.Clear();
     }
 
-    /// <summary>Handles a snapshot that replaced the log up to <paramref name="index"/>. It is unknown whether it includes the writes that were waiting
-    /// there.</summary>
+    /// <summary>Handles a snapshot that replaced the log up to <paramref name="index"/>. The outcome of the pending writes up to that index is
+    /// unknown.</summary>
     public void SnapshotInstalled(long index)
     {
         StatePublished();
@@ -99,11 +99,11 @@ internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> re
     {
         if (write.Term != entry.Term)
         {
-            // Another term's entry is committed at that index, so this one never will be (State Machine Safety, thesis §3.6.3).
+            // An entry of another term is committed at this index, so the write's entry never will be (State Machine Safety, thesis §3.6.3).
             return new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.NoLeader, default);
         }
 
-        // In a quarantine the write is applied, but this node's result may differ from the others'.
+        // If this node is quarantined, the write is applied, but the result here may differ from the other members' results.
         return context.Divergence is null
             ? new WriteOutcome(WriteCertainty.Applied, RefusalReason.None, result.LimitTo(KvResult.MaxBytes))
             : new WriteOutcome(WriteCertainty.Unknown, RefusalReason.TimedOut, default);

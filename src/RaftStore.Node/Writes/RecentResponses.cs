@@ -6,11 +6,12 @@ namespace RaftStore.Node.Writes;
 /// <summary>The latest responses to one member's forwarded writes, in case they get lost. Event loop only.</summary>
 internal sealed class RecentResponses
 {
-    /// <summary>How many responses are kept. A member's ids are consecutive, so a response stays until this many later ones have come: 0.4 s at 10,000 writes
-    /// per second, twice as long as the member waits before it asks.</summary>
+    /// <summary>How many responses are kept. A member's ids are consecutive, so a response stays until this many newer responses are added: 0.4 s at 10,000
+    /// writes per second, twice as long as the member waits before it asks.</summary>
     public const int MaxResponses = 4096;
 
-    /// <summary>Longer responses, which include a key's previous value, are not kept. If one is lost, the outcome is reported as unknown.</summary>
+    /// <summary>The size limit for a cached response. Longer responses include a key's previous value; if one is lost, its outcome is reported as
+    /// unknown.</summary>
     public const int MaxResponseBytes = 2 << 10;
 
     private readonly ForwardedResult[] _responses = new ForwardedResult[MaxResponses];
@@ -36,7 +37,7 @@ internal sealed class RecentResponses
             return held;
         }
 
-        // A later write has taken the slot. This one completed long ago, or thousands have overtaken it; "unknown" is correct in both cases.
+        // If a later write has taken the slot, the requested write completed long ago or thousands of writes overtook it. Both cases count as "unknown".
         return IsLater(held.Id, id) ? Unknown(id) : null;
     }
 

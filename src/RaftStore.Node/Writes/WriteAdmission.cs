@@ -14,7 +14,7 @@ internal sealed class WriteAdmission(LoopContext context, LogState log)
     /// <summary>Starts a new proposal.</summary>
     public void Begin()
     {
-        // The followers can commit without this node's disk, so its pending writes are limited too. PendingBytes counts large values twice.
+        // The followers can commit without this node's disk, so pending log writes need a limit too. PendingBytes counts large values twice.
         _bytesLeft = context.Options.Raft.MaxUnappliedBytes - Math.Max(context.Core.UnappliedBytes, log.PendingBytes / 2);
         _logCost = 0;
         _isFirst = true;
@@ -48,7 +48,7 @@ internal sealed class WriteAdmission(LoopContext context, LogState log)
 
         if (neverFits || (!freesSpace && !(log.HasSpace && context.Core.HasCapacityOnMajority)))
         {
-            // If others have capacity, this leader is about to transfer leadership to one of them. A node that forwarded the write should not retry at once.
+            // If a majority has capacity, this leader is about to transfer leadership. A node that forwarded the write should not retry at once.
             bool transfersLeadership = !freesSpace && !log.HasSpace && context.Core.HasCapacityOnMajority
                 && !context.Core.Configuration.IsSoleVoter(context.Self);
             return !transfersLeadership ? RefusalReason.DiskFull : write.IsLocal ? RefusalReason.NoLeader : RefusalReason.Overloaded;

@@ -37,7 +37,7 @@ internal sealed class WritePath : LoopComponent
     /// <summary>The writes that are in this node's log.</summary>
     public ProposedWrites Proposed { get; }
 
-    /// <summary>Unfinished writes, whether waiting, in the log, or with the leader.</summary>
+    /// <summary>Unfinished writes, whether waiting, in the log, or forwarded to the leader.</summary>
     public int Count => _waiting.Count + Proposed.Count + _forwarder.Count;
 
     /// <summary>The number of senders whose forwarded writes are remembered for deduplication.</summary>
@@ -106,12 +106,12 @@ internal sealed class WritePath : LoopComponent
         _forwarder.Submit();
     }
 
-    /// <summary>Handles a write that timed out; the wheel has already removed it.</summary>
+    /// <summary>Handles a write that timed out; the timer wheel has already removed the write.</summary>
     public void Expired(WriteWaiter write)
     {
         if (write.Stage == WriteStage.Applied)
         {
-            // Its outcome is known, and the caller is about to get it.
+            // The write's outcome is known, and the caller is about to get it.
             return;
         }
 
@@ -211,7 +211,7 @@ internal sealed class WritePath : LoopComponent
         return last - first + 1;
     }
 
-    /// <summary>Takes the waiting writes that are admitted, in order of arrival. Those that only have to wait for the disk stay queued.</summary>
+    /// <summary>Takes the waiting writes that are admitted, in order of arrival. Writes that only have to wait for the disk stay queued.</summary>
     private void Gather()
     {
         _admission.Begin();
@@ -309,7 +309,7 @@ internal sealed class WritePath : LoopComponent
             return;
         }
 
-        // If the outcome is unknown, the caller has given up or learns it from the lost connection.
+        // If the outcome is unknown, the remote caller has already timed out, or will find out when the connection is lost.
         _responder.Add(write.Origin, write.OriginId, ForwardHandler.OutcomeOf(outcome), outcome.Result);
         write.Reset();
     }
