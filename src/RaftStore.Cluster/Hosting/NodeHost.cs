@@ -197,7 +197,15 @@ internal sealed class NodeHost : IAsyncDisposable
     public void BeginShutdown()
     {
         _progress.Abandon();
-        _shutdown.Cancel();
+        try
+        {
+            _shutdown.Cancel();
+        }
+        catch (AggregateException failures)
+        {
+            // All callbacks have run. One from an embedding program must not end the node's thread, and with it the process.
+            _log.LogError(failures, "A callback failed while the node began to stop.");
+        }
     }
 
     /// <summary>Probes a peer address to learn which node is there.</summary>

@@ -36,7 +36,7 @@ internal sealed class RequestTelemetry
         meter.CreateObservableGauge<double>(
             "raftstore_http_requests_in_flight", () => Interlocked.Read(ref _inFlight), description: "Requests in progress, gRPC calls included.");
         _httpRequests = meter.CreateCounter<long>("raftstore_http_requests_total", description:
-            "Completed HTTP requests, by `route`, `method` (GET, HEAD, PUT, DELETE or other) and `status`.");
+            "Completed HTTP requests, by `route`, `method` (GET, HEAD, PUT, POST, PATCH, DELETE or other) and `status`.");
         _httpDuration = meter.CreateHistogram("raftstore_http_request_duration_seconds", "s",
             "Time from an HTTP request's headers to the end of its response, by `route` and `method`.", advice: LatencyBuckets);
         _grpcRequests = meter.CreateCounter<long>("raftstore_grpc_requests_total", description:
@@ -93,7 +93,8 @@ internal sealed class RequestTelemetry
         // A client chooses the method, so unusual ones share a label.
         int status = context.Response.StatusCode;
         KeyValuePair<string, object?> route = new("route", request.Policy.MetricName);
-        KeyValuePair<string, object?> method = new("method", context.Request.Method is "GET" or "HEAD" or "PUT" or "DELETE" ? context.Request.Method : "other");
+        KeyValuePair<string, object?> method = new("method",
+            context.Request.Method is "GET" or "HEAD" or "PUT" or "POST" or "PATCH" or "DELETE" ? context.Request.Method : "other");
         _httpRequests.Add(1, route, method, new("status", BoxedStatus[status] ??= status));
         _httpDuration.Record(elapsed.TotalSeconds, route, method);
         activity?.SetTag("http.response.status_code", status)

@@ -9,17 +9,17 @@ namespace RaftStore.Simulation.Bootstrap;
 /// <summary>Answers non-members on a machine's peer port, with the product's own handshake, probe and bootstrap messages. A request or a response consists of a
 /// length, the handshake message, and the rest.</summary>
 /// <param name="self">The machine's identity.</param>
-/// <param name="course">The machine's bootstrap state.</param>
-internal sealed class BootstrapResponder(PeerIdentity self, BootstrapState course)
+/// <param name="state">The machine's bootstrap state.</param>
+internal sealed class BootstrapResponder(PeerIdentity self, BootstrapState state)
 {
     /// <summary>Answers other initial members; null while this machine is not bootstrapping.</summary>
     public BootstrapProtocol? Formation { get; set; }
 
     /// <summary>Builds a probe request, which asks for a node's identity.</summary>
-    public byte[] Inquiry() => Pack(HandshakeRules.CreateProbe(self), []);
+    public byte[] ProbeRequest() => Pack(HandshakeRules.CreateProbe(self), []);
 
     /// <summary>Builds this initial member's status report for another initial member.</summary>
-    public byte[] StatusFor(string founder) => Pack(HandshakeRules.CreateBootstrapRequest(self, founder), BootstrapCodec.Encode(Formation!.StatusFor(founder)));
+    public byte[] StatusFor(string initialMember) => Pack(HandshakeRules.CreateBootstrapRequest(self, initialMember), BootstrapCodec.Encode(Formation!.StatusFor(initialMember)));
 
     /// <summary>Reads the identity of the node at an address from its response to a probe.</summary>
     public static ProbeResult ReadPeerInfo(string address, byte[]? response)
@@ -43,16 +43,16 @@ internal sealed class BootstrapResponder(PeerIdentity self, BootstrapState cours
     public static bool IsProbe(byte[] request) => ProtobufMessages.TryParse<HandshakeRequest>(Unpack(request, out _)) is { Channel: HandshakeChannel.Probe };
 
     /// <summary>Builds an initial member's response; null if it refuses.</summary>
-    public BootstrapStatus? ReadStatus(string founder, byte[] response)
+    public BootstrapStatus? ReadStatus(string initialMember, byte[] response)
     {
         try
         {
-            HandshakeRules.CheckResponse(Welcome(response, out byte[] rest), HandshakeRules.CreateBootstrapRequest(self, founder));
-            return BootstrapCodec.DecodeFrom(founder, rest);
+            HandshakeRules.CheckResponse(Welcome(response, out byte[] rest), HandshakeRules.CreateBootstrapRequest(self, initialMember));
+            return BootstrapCodec.DecodeFrom(initialMember, rest);
         }
         catch (HandshakeException exception)
         {
-            Formation?.RecordError(founder, exception.Message);
+            Formation?.RecordError(initialMember, exception.Message);
             return null;
         }
     }
@@ -71,7 +71,7 @@ internal sealed class BootstrapResponder(PeerIdentity self, BootstrapState cours
         bool isProbe = hello.Channel == HandshakeChannel.Probe;
         if (isProbe && welcome.Refusal == HandshakeRefusal.None)
         {
-            welcome = ProbeResponse.Create(course.RespondToProbe(hello.SenderName, hello.PeerAddress, nowMs), welcome.Version);
+            welcome = ProbeResponse.Create(state.RespondToProbe(hello.SenderName, hello.PeerAddress, nowMs), welcome.Version);
         }
 
         if (isProbe || welcome.Refusal != HandshakeRefusal.None)

@@ -29,7 +29,7 @@ internal sealed class BootstrappingNode
     private readonly RandomStream _random;
     private DataDirectory? _directory;
     private PeerDiscovery? _search;
-    private BootstrapState? _course;
+    private BootstrapState? _state;
     private BootstrapResponder? _responder;
     private ImmutableArray<string> _clients = [];
     private string _detail = "";
@@ -157,12 +157,12 @@ internal sealed class BootstrappingNode
         ulong incarnation = _random.NextBits();
         _search = new PeerDiscovery(Name, Machine.Address, incarnation, _world.Profile.Machines);
         PeerInfo self = new() { Name = Name, Stage = NodeStage.Unknown, Incarnation = incarnation, PeerAddress = Machine.Address, ClientAddress = url };
-        _course = new BootstrapState(self, _search, identity, configured: null);
-        _responder = new BootstrapResponder(new PeerIdentity(ClusterId.None, NodeId.None, Name, url, Machine.Address), _course);
+        _state = new BootstrapState(self, _search, identity, configured: null);
+        _responder = new BootstrapResponder(new PeerIdentity(ClusterId.None, NodeId.None, Name, url, Machine.Address), _state);
         _world.Trace.Print(
             $"{Name} starts, and has "
                 + $"{(identity is null ? "an empty disk" : $"on its disk: {IdentifierFormatter.Of(identity.State)} in cluster {identity.Cluster}")}");
-        if (_course.InitialMembers is not null)
+        if (_state.InitialMembers is not null)
         {
             _world.Coverage.Hit("founder resumed its founding", identity is { State: BootstrapPhase.Forming } ? 1 : 0);
             Form();
@@ -238,7 +238,7 @@ internal sealed class BootstrappingNode
         for (int i = 0; i < addresses.Length; i++)
         {
             int place = i;
-            _bootstrap.Ask(this, addresses[place], _responder!.Inquiry(), ResponseTimeoutUs, response => Now(incarnation, () =>
+            _bootstrap.Ask(this, addresses[place], _responder!.ProbeRequest(), ResponseTimeoutUs, response => Now(incarnation, () =>
             {
                 responses[place] = BootstrapResponder.ReadPeerInfo(addresses[place], response);
                 if (--open == 0)
@@ -260,7 +260,7 @@ internal sealed class BootstrappingNode
 
         _clients = step.Action == DiscoveryAction.Join ? step.Clients : _clients;
         In(_random.Between(MinPauseUs, MaxPauseUs), BeginRound);
-        switch (_course!.Handle(step))
+        switch (_state!.Handle(step))
         {
             case BootstrapTransition.Start:
                 _bootstrap.OnMembersChosen(this);
@@ -268,7 +268,7 @@ internal sealed class BootstrappingNode
                 break;
             case BootstrapTransition.Abort:
                 _responder!.Formation = null;
-                _course.BootstrapAborted();
+                _state.BootstrapAborted();
                 _world.Coverage.Hit("founding abandoned before it was done");
                 break;
             case BootstrapTransition.Join:
@@ -282,7 +282,7 @@ internal sealed class BootstrappingNode
     private void Join()
     {
         _bootstrap.Rules.Joins(this);
-        _course!.Joining(_directory!.GetOrCreateInstance(_random.NextBits));
+        _state!.Joining(_directory!.GetOrCreateInstance(_random.NextBits));
         _directory.Dispose();
         _directory = null;
         Machine.Disk.CutPowerAfter(-1);
@@ -299,7 +299,7 @@ internal sealed class BootstrappingNode
 
     private void Form()
     {
-        BootstrapProtocol formation = new(Name, _course!.InitialMembers!, _directory!.Identity, _random.NextBits);
+        BootstrapProtocol formation = new(Name, _state!.InitialMembers!, _directory!.Identity, _random.NextBits);
         _responder!.Formation = formation;
         Drive();
         foreach (Member other in formation.Others)
@@ -383,7 +383,7 @@ internal sealed class BootstrappingNode
     private void Write(NodeIdentity identity)
     {
         _directory!.WriteIdentity(identity);
-        _course!.IdentityWritten(identity);
+        _state!.IdentityWritten(identity);
         _world.Trace.Print(
             $"{Name} has on its disk: {IdentifierFormatter.Of(identity.State)} in cluster {identity.Cluster}: "
             + $"{string.Join(", ", identity.InitialMembers.Voters.Select(member => $"{member.Id}={member.Name}"))}");

@@ -195,29 +195,29 @@ internal sealed class SimulatedBootstrap
         _world.Found(identity.InitialMembers, identity.Cluster);
         foreach (Member member in identity.InitialMembers.Voters)
         {
-            BootstrappingNode founder = _nodes.Single(node => node.Name == member.Name);
-            NodeIdentity? onDisk = founder.OnDisk;
+            BootstrappingNode initialMember = _nodes.Single(node => node.Name == member.Name);
+            NodeIdentity? onDisk = initialMember.OnDisk;
             if (onDisk?.Cluster != identity.Cluster)
             {
-                Lose(founder, member.Id);
+                Lose(initialMember, member.Id);
             }
-            else if (onDisk.State == BootstrapPhase.Formed && founder.IsUp)
+            else if (onDisk.State == BootstrapPhase.Formed && initialMember.IsUp)
             {
-                founder.Admit(onDisk);
+                initialMember.Admit(onDisk);
             }
         }
     }
 
     // The machine had confirmed the bootstrap, and lost its disk before the others had finished. Its member is lost, and the machine must not return under that
     // id.
-    private void Lose(BootstrappingNode founder, NodeId member)
+    private void Lose(BootstrappingNode initialMember, NodeId member)
     {
         _world.Coverage.Hit("founder's disk lost before its cluster was formed");
-        SimulatedMachine lost = founder.Machine;
-        founder.Replace(_world.AddMachine(lost.Name, lost.Address));
+        SimulatedMachine lost = initialMember.Machine;
+        initialMember.Replace(_world.AddMachine(lost.Name, lost.Address));
         _world.LoseInitialMember(lost, member);
         Membership.NoteDiskLoss();
-        RestartLater(founder);
+        RestartLater(initialMember);
     }
 
     private byte[]? Answer(BootstrappingNode caller, int callerIncarnation, SimulatedMachine asked, byte[] request)
@@ -261,11 +261,11 @@ internal sealed class SimulatedBootstrap
             PeerAddress = machine.Address,
             ClientAddress = ClientAddressOf(machine)
         };
-        BootstrapState course = new(self, discovery: null, identity, configured: null);
-        course.BecameMember(identity.Cluster, identity.Node);
-        BootstrapResponder responder = new(new PeerIdentity(ClusterId.None, NodeId.None, machine.Name, ClientAddressOf(machine), machine.Address), course)
+        BootstrapState state = new(self, discovery: null, identity, configured: null);
+        state.BecameMember(identity.Cluster, identity.Node);
+        BootstrapResponder responder = new(new PeerIdentity(ClusterId.None, NodeId.None, machine.Name, ClientAddressOf(machine), machine.Address), state)
         {
-            Formation = new BootstrapProtocol(machine.Name, course.InitialMembers!, identity, _random.NextBits),
+            Formation = new BootstrapProtocol(machine.Name, state.InitialMembers!, identity, _random.NextBits),
         };
         _responders[machine.Number] = (machine.Incarnation, responder);
         return responder;

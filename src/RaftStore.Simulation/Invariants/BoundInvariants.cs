@@ -79,24 +79,24 @@ internal static class BoundInvariants
     }
 
     // Between two iterations, every accepted caller waits in exactly one place.
-    private static void CheckInput(NodeId id, InputLoad input, LoopLoad pump, NodeOptions options)
+    private static void CheckInput(NodeId id, InputLoad input, LoopLoad loop, NodeOptions options)
     {
         Check(id, "waiting callers", input.Waiters, options.MaxWaiters);
         Check(id, "held bytes of commands", input.HeldBytes, options.MaxInputBytes);
         Check(id, "bytes of waiting frames", input.FrameBytes, InputQueue.MaxFrameBytes);
         Check(id, "waiting questions", input.ControlRequests, InputQueue.MaxControlRequests);
-        Require.That(input.Waiters == pump.Writes + pump.Reads,
-            $"{id} counts {input.Waiters} waiting callers, but holds {pump.Writes} writes and {pump.Reads} reads");
-        Require.That(pump.Writes > 0 || input.HeldBytes == 0, $"{id} holds {input.HeldBytes} bytes of commands, but no write waits");
+        Require.That(input.Waiters == loop.Writes + loop.Reads,
+            $"{id} counts {input.Waiters} waiting callers, but holds {loop.Writes} writes and {loop.Reads} reads");
+        Require.That(loop.Writes > 0 || input.HeldBytes == 0, $"{id} holds {input.HeldBytes} bytes of commands, but no write waits");
     }
 
-    private static void CheckLoop(NodeId id, LoopLoad pump)
+    private static void CheckLoop(NodeId id, LoopLoad loop)
     {
-        Check(id, "groups of confirmed reads", pump.ConfirmedGroups, ReadPath.MaxConfirmedGroups);
-        Check(id, "questions to other members", pump.PendingRpcs, PeerRpc.MaxPending);
-        Check(id, "senders of forwarded writes", pump.ForwardSenders, ForwardDeduplicator.MaxSenders);
-        Check(id, "bytes waiting to be logged", pump.LogBytes, MaxLogBytes);
-        Check(id, "messages waiting for the disk", pump.HeldMessages, HeldMessages.MaxCount);
+        Check(id, "groups of confirmed reads", loop.ConfirmedGroups, ReadPath.MaxConfirmedGroups);
+        Check(id, "questions to other members", loop.PendingRpcs, PeerRpc.MaxPending);
+        Check(id, "senders of forwarded writes", loop.ForwardSenders, ForwardDeduplicator.MaxSenders);
+        Check(id, "bytes waiting to be logged", loop.LogBytes, MaxLogBytes);
+        Check(id, "messages waiting for the disk", loop.HeldMessages, HeldMessages.MaxCount);
     }
 
     private static void Check(NodeId id, string what, long count, long most)

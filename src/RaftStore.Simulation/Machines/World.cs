@@ -12,7 +12,7 @@ internal abstract class World
 
     private readonly List<SimulatedMachine> _machines = [];
     private readonly Dictionary<NodeId, SimulatedMachine> _byId = [];
-    private Configuration? _founders;
+    private Configuration? _initialMembers;
 
     protected World(ulong seed, FaultProfile profile, Action<string>? listener)
     {
@@ -41,8 +41,8 @@ internal abstract class World
     /// <summary>The initial members; must not be used before the bootstrap.</summary>
     public Configuration InitialMembers
     {
-        get => _founders ?? throw new InvalidOperationException("there is no cluster yet");
-        private set => _founders = value;
+        get => _initialMembers ?? throw new InvalidOperationException("there is no cluster yet");
+        private set => _initialMembers = value;
     }
 
     /// <summary>Every machine that ever existed, ordered by number.</summary>

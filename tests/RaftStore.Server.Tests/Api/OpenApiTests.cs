@@ -19,6 +19,7 @@ public sealed partial class OpenApiTests(OneNode node)
             string path = endpoint.Path.Replace("**", "", StringComparison.Ordinal);
             JsonNode operation = Assert.IsType<JsonObject>(paths[path]?[endpoint.method.ToLowerInvariant()]);
             Assert.NotEmpty((string?)operation["summary"] ?? "");
+            Assert.Matches("^[a-z]+([A-Z][a-z]+)+$", (string?)operation["operationId"]);
             Assert.Equal(
                 Placeholder().Matches(path).Select(match => match.Groups[1].Value),
                 (operation["parameters"]?.AsArray() ?? []).Where(one => (string?)one!["in"] == "path").Select(one => (string?)one!["name"]));

@@ -82,6 +82,17 @@ public sealed class EmbeddedServerTests : IDisposable
     }
 
     [Fact]
+    public async Task Stop_HostsCallbackThrows_CompletesAnyway()
+    {
+        await using RaftStoreServer server = await RaftStoreServer.StartAsync(new() { DataDirectory = _data.FullName });
+        server.Stopping.Register(() => throw new InvalidOperationException("the host's own bug"));
+
+        await server.StopAsync().WaitAsync(Deadline);
+
+        Assert.True(server.Completion.IsCompletedSuccessfully);
+    }
+
+    [Fact]
     public async Task Server_OnThePortableFileSystem_KeepsItsDataOverARestartAndWarns()
     {
         using LineLogger log = new();

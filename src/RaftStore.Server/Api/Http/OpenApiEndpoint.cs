@@ -106,6 +106,10 @@ internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders c
         names.AddRange(WriteGuardMiddleware.AppliesTo(method, policy.Permission!.Value)
             ? [WriteGuardMiddleware.KeyHeader, WriteGuardMiddleware.AckHeader, WriteGuardMiddleware.FenceHeader] : []);
 
+        // Client generators name their methods after the id, such as getKvByKey.
+        operation.OperationId = method.ToLowerInvariant() + string.Concat(context.Description.RelativePath!.Split('/').Skip(1)
+            .SelectMany(part => part.StartsWith('{') ? ["By", part.Trim('{', '*', '}')] : new[] { part })
+            .Select(word => char.ToUpperInvariant(word[0]) + word[1..]));
         operation.Summary = described.Summary;
         operation.Parameters =
         [

@@ -15,7 +15,7 @@ internal sealed class WelcomeEndpoint(CommonHeaders common, ServerSettings setti
         /metrics      metrics for Prometheus
 
         On the command line, use kvctl: kvctl --help.
-        Every request is described in docs/http-api.md.
+        Every request is described in docs/http-api.md and /openapi.json.
 
         """);
 
