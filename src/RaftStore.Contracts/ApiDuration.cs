@@ -5,7 +5,7 @@ namespace RaftStore.Contracts;
 /// <summary>Durations in the API and on command lines: <c>^[0-9]+(ms|s|m|h)$</c>, such as <c>500ms</c> or <c>10m</c>.</summary>
 public static class ApiDuration
 {
-    /// <summary>About 3,000 years. It fits a <see cref="TimeSpan"/>, and can be added to any clock.</summary>
+    /// <summary>About 3,000 years: a duration this long still fits a <see cref="TimeSpan"/>, and can be added to any clock.</summary>
     private const long MaxMs = 100_000_000_000_000;
 
     /// <summary>Parses a duration.</summary>
@@ -19,7 +19,7 @@ public static class ApiDuration
         return isValid;
     }
 
-    /// <summary>Formats a duration in the largest unit that loses nothing: 120,000 is <c>2m</c>.</summary>
+    /// <summary>Formats a duration in the largest unit that represents it exactly: 120,000 ms becomes <c>2m</c>.</summary>
     public static string Format(long milliseconds)
     {
         (long unitMs, string unit) = milliseconds switch

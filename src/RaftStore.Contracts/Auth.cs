@@ -8,7 +8,7 @@ public sealed record AuthStatus(bool Enabled);
 /// <summary>The body of <c>POST /v1/auth/login</c>.</summary>
 public sealed record LoginRequest(string User = "", string Password = "");
 
-/// <summary>The body of <c>PUT /v1/auth/users/{name}</c>. What is absent stays as it is.</summary>
+/// <summary>The body of <c>PUT /v1/auth/users/{name}</c>. Omitted fields keep their values.</summary>
 /// <param name="Password">A new password, which ends the user's logins.</param>
 /// <param name="Roles">The names of all of the user's roles.</param>
 public sealed record PutUserRequest(string? Password = null, IReadOnlyList<string>? Roles = null);
@@ -38,7 +38,7 @@ public sealed record RoleInfo
 }
 
 /// <summary>A permission on one key, a prefix, or a range. The fields that end in 64 take base64url, for keys that are not UTF-8.</summary>
-/// <param name="Prefix">All keys that begin with this; empty for every key.</param>
+/// <param name="Prefix">All keys that begin with this prefix; empty for every key.</param>
 /// <param name="Start">The first key of a range.</param>
 /// <param name="End">The first key after a range.</param>
 public sealed record RolePermission(
@@ -58,7 +58,7 @@ public sealed record RoleList(IReadOnlyList<RoleInfo> Roles);
 /// <param name="Ttl">A duration of at most <c>87600h</c>; absent for a token that never expires.</param>
 public sealed record CreateTokenRequest(string Name, IReadOnlyList<string>? Roles = null, string? Ttl = null);
 
-/// <summary>The response to a login or to the creation of a token. The cluster stores only a hash, so no other response has the token.</summary>
+/// <summary>The response to a login or to the creation of a token. The token is returned only once: the cluster stores only its hash.</summary>
 /// <param name="Token">The secret for <c>Authorization: Bearer</c>.</param>
 /// <param name="Expires">Null if the token never expires.</param>
 /// <param name="Name">The token's name; absent for a login.</param>
@@ -68,9 +68,9 @@ public sealed record NewTokenResponse(
     [property: JsonPropertyOrder(-1)] string? Name = null);
 
 /// <summary>A token.</summary>
-/// <param name="Name">The token's name; for a login, the user's.</param>
-/// <param name="Roles">The names of its roles.</param>
-/// <param name="Expires">Null if it never expires.</param>
+/// <param name="Name">The token's name; for a login token, the user's name.</param>
+/// <param name="Roles">The names of the token's roles.</param>
+/// <param name="Expires">Null if the token never expires.</param>
 /// <param name="Token">The secret. Only a client that has just created the token knows it.</param>
 public sealed record TokenInfo(
     string Name,

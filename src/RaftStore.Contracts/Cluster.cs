@@ -18,16 +18,16 @@ public sealed record ClusterStatus(
 /// <param name="Peer">The HOST:PORT that other members connect to.</param>
 /// <param name="Client">The URL for clients; empty if unknown.</param>
 /// <param name="MatchIndex">The last entry known to be on the member's disk.</param>
-/// <param name="AppliedIndex">The last entry known to be applied there.</param>
+/// <param name="AppliedIndex">The last entry known to be applied on the member.</param>
 /// <param name="Lag">How many committed entries the member lacks.</param>
-/// <param name="Healthy">Whether it responded to the leader within the minimum election timeout.</param>
-/// <param name="LastContactMs">Milliseconds since its last response.</param>
-/// <param name="HasLogSpace">False while its disk is full.</param>
-/// <param name="HasMemory">False while its memory is nearly full.</param>
-/// <param name="Snapshot">Only while the leader sends it a snapshot.</param>
+/// <param name="Healthy">Whether the member responded to the leader within the minimum election timeout.</param>
+/// <param name="LastContactMs">Milliseconds since the member's last response.</param>
+/// <param name="HasLogSpace">False while the member's disk is full.</param>
+/// <param name="HasMemory">False while the member's memory is nearly full.</param>
+/// <param name="Snapshot">Present only while the leader sends the member a snapshot.</param>
 /// <param name="CaughtUp">Only for a learner: whether it could be promoted now.</param>
 /// <param name="PromotesItself">Only for a learner: whether the leader promotes it once it has caught up.</param>
-/// <param name="Replaces">Only for a learner: the id of the member that its promotion removes, or null.</param>
+/// <param name="Replaces">Only for a learner: the id of the member that is removed when the learner is promoted, or null.</param>
 public sealed record ClusterMember(
     string Id,
     string Name,
@@ -55,8 +55,8 @@ public sealed record SnapshotTransfer(long HeldBytes, long Bytes);
 /// <param name="Name">1 to 63 letters, digits, <c>.</c>, <c>_</c> or <c>-</c>, starting with a letter or a digit.</param>
 /// <param name="Peer">The HOST:PORT that other members connect to.</param>
 /// <param name="Client">The URL for clients, if known.</param>
-/// <param name="Promote">False keeps it a learner after it has caught up; absent means true.</param>
-/// <param name="Instance">Only from a node that adds itself: the id of its data directory, as 16 hexadecimal digits.</param>
+/// <param name="Promote">If false, the new member stays a learner after it has caught up; absent means true.</param>
+/// <param name="Instance">Sent only by a node that adds itself: the id of its data directory, as 16 hexadecimal digits.</param>
 public sealed record AddMemberRequest(string Name, string Peer, string? Client = null, bool? Promote = null, string? Instance = null);
 
 /// <summary>The body of <c>PATCH /v1/cluster/members/{member}</c>: a new peer address, a new client URL, or both.</summary>
@@ -64,9 +64,9 @@ public sealed record UpdateMemberRequest(string? Peer = null, string? Client = n
 
 /// <summary>The response to a membership change, sent once the change is complete.</summary>
 /// <param name="Id">The id of the member that was added, changed or removed.</param>
-/// <param name="Name">Its name; null if it was removed.</param>
+/// <param name="Name">The member's name; null if it was removed.</param>
 /// <param name="Members">All members after the change.</param>
-/// <param name="Configuration">The same in the encoding of the Raft log, for a node that joins.</param>
+/// <param name="Configuration">The member list, encoded as in the Raft log. A joining node needs it.</param>
 public sealed record MemberChangeResponse(
     string Id,
     [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? Name = null,
@@ -86,10 +86,10 @@ public sealed record TransferLeadershipResponse([property: JsonIgnore(Condition 
 
 /// <summary>The progress of the repair of a quarantined member.</summary>
 /// <param name="Stage"><c>waiting</c> for the leader's state, <c>receiving</c> or <c>loading</c> it, <c>lifting</c> the quarantine, or <c>done</c>.</param>
-/// <param name="SnapshotIndex">The last entry in the leader's snapshot; 0 before one arrives, or if the member's own state was trusted.</param>
-/// <param name="ReceivedBytes">Bytes of that snapshot that the member has.</param>
+/// <param name="SnapshotIndex">The last entry in the leader's snapshot; 0 before a snapshot arrives, or if the member's own state was trusted.</param>
+/// <param name="ReceivedBytes">How many bytes of the leader's snapshot the member has received.</param>
 /// <param name="LengthBytes">The size of the snapshot; 0 while unknown.</param>
-/// <param name="Id">The member's id; absent in its own status, as is its name.</param>
+/// <param name="Id">The member's id. A node's own status omits the id and the name.</param>
 public sealed record RepairProgress(
     string Stage,
     long SnapshotIndex,

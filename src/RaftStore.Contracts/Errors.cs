@@ -1,7 +1,7 @@
 namespace RaftStore.Contracts;
 
 /// <summary>The body of every error, as <c>application/problem+json</c> (RFC 9457).</summary>
-/// <param name="Type">A stable name that begins with <see cref="ErrorTypes.Prefix"/>. Programs should test this, not the texts.</param>
+/// <param name="Type">A stable name that begins with <see cref="ErrorTypes.Prefix"/>. Programs should test the type, not the title or the detail.</param>
 /// <param name="Title">A summary for people, the same for all errors of the type.</param>
 /// <param name="Status">The HTTP status code.</param>
 /// <param name="Detail">What happened and what to do, for people.</param>
@@ -14,7 +14,7 @@ public sealed record ProblemResponse(
 /// <summary>The last line of a list in <c>application/x-ndjson</c> that failed after its status code was sent.</summary>
 public sealed record ErrorLine(ProblemResponse Error);
 
-/// <summary>The values of <see cref="ProblemResponse.Type"/> that clients act on. <c>docs/http-api.md</c> lists all.</summary>
+/// <summary>The values of <see cref="ProblemResponse.Type"/> that clients act on. <c>docs/http-api.md</c> lists all error types.</summary>
 public static class ErrorTypes
 {
     /// <summary>The prefix of every error type.</summary>
@@ -35,7 +35,7 @@ public static class ErrorTypes
     /// <summary>413: the range has more keys than the setting <c>rangeKeysMax</c> allows.</summary>
     public const string RangeTooLarge = Prefix + "range-too-large";
 
-    /// <summary>421: <c>RaftStore-Cluster</c> names another cluster than the node's.</summary>
+    /// <summary>421: <c>RaftStore-Cluster</c> names a cluster that this node does not belong to.</summary>
     public const string WrongCluster = Prefix + "wrong-cluster";
 
     /// <summary>503: the node cannot serve linearizable reads.</summary>

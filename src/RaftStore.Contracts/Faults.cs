@@ -1,10 +1,10 @@
 namespace RaftStore.Contracts;
 
-/// <summary>The body of <c>POST /v1/faults</c>. What is absent stays as it is.</summary>
+/// <summary>The body of <c>POST /v1/faults</c>. Omitted fields keep their values.</summary>
 /// <param name="To">Members, by name or id: affects the messages that this node sends to them.</param>
 /// <param name="From">Members, by name or id: affects the messages that this node receives from them.</param>
-/// <param name="Drop">Whether those messages are dropped. False without a delay ends the fault.</param>
-/// <param name="DelayMs">The delay of those messages, 0 to 60,000.</param>
+/// <param name="Drop">Whether the affected messages are dropped. To end the fault, send false and no delay.</param>
+/// <param name="DelayMs">The delay of the affected messages, 0 to 60,000.</param>
 /// <param name="StallLogMs">The delay of each log write, 0 to 600,000.</param>
 /// <param name="TickFactor">The speed of the node's clock, 0.1 to 10; 1 is normal.</param>
 public sealed record FaultsRequest(

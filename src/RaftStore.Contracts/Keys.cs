@@ -8,13 +8,13 @@ public sealed class KvItem
     /// <summary>The key: 1 byte to 64 KiB.</summary>
     public required ReadOnlyMemory<byte> Key { get; init; }
 
-    /// <summary>The value; empty in a list of keys only.</summary>
+    /// <summary>The value; empty if the request asked for keys only.</summary>
     public ReadOnlyMemory<byte> Value { get; init; }
 
-    /// <summary>The revision that created the key. If the key was deleted and written again, that is the later creation.</summary>
+    /// <summary>The revision that created the key. If the key was deleted and written again, this is the revision that recreated it.</summary>
     public required long CreateRevision { get; init; }
 
-    /// <summary>The revision that wrote this version. <c>If-Match</c> compares it.</summary>
+    /// <summary>The revision that wrote this version. <c>If-Match</c> is compared with this revision.</summary>
     public required long ModRevision { get; init; }
 
     /// <summary>How many times the key was written since it was created; 1 for a new key.</summary>
@@ -36,7 +36,7 @@ public sealed class KvItem
 public sealed record PutKeyResponse(long Revision, long Version, KvItem? Prev = null);
 
 /// <summary>The response to the deletion of a key, a range or a lease.</summary>
-/// <param name="Revision">The store's revision afterwards. Deleting nothing makes no revision.</param>
+/// <param name="Revision">The store's revision afterwards. The revision does not advance if no key was deleted.</param>
 /// <param name="Deleted">How many keys were deleted.</param>
 /// <param name="Prev">For one key with <c>prev=true</c>: the deleted item, if there was one.</param>
 public sealed record DeleteResponse(long Revision, long Deleted, KvItem? Prev = null);
@@ -57,7 +57,7 @@ public sealed record WatchMessage(long Revision = 0, IReadOnlyList<WatchEvent>? 
 
 /// <summary>One change of one key.</summary>
 /// <param name="Type"><c>put</c>, <c>delete</c> or <c>expire</c>.</param>
-/// <param name="Item">The new item. After a deletion, it has only the key and the revision that deleted it.</param>
+/// <param name="Item">The new item. After a deletion, the item has only the key and the revision of the deletion.</param>
 /// <param name="Prev">With <c>prev=true</c>: the replaced or deleted item, if there was one.</param>
 public sealed record WatchEvent(string Type, KvItem Item, KvItem? Prev = null);
 
@@ -66,7 +66,7 @@ public sealed record WatchEvent(string Type, KvItem Item, KvItem? Prev = null);
 public sealed record CompactRequest(long Revision);
 
 /// <summary>The body of <c>POST /v1/revision/bump</c>.</summary>
-/// <param name="Above">The last known revision of the store whose clients move here.</param>
+/// <param name="Above">The last known revision of the old store, whose clients are migrating to this cluster.</param>
 public sealed record BumpRevisionRequest(long Above);
 
 /// <summary>The response to a compaction or a revision bump.</summary>

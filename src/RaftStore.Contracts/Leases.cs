@@ -10,9 +10,9 @@ public sealed record GrantLeaseRequest(string Ttl, string? Id = null);
 /// <summary>A lease or a session.</summary>
 /// <param name="Id">A decimal number, a string in JSON.</param>
 /// <param name="Ttl">How long the lease lives after each renewal, as a duration.</param>
-/// <param name="Remaining">Only in reads: the time until it expires, as a duration. It may be a second too high.</param>
+/// <param name="Remaining">Only in reads: the time until the lease expires, as a duration. The value may be up to a second too high.</param>
 /// <param name="Encoding">Only if the request asks for <c>utf8</c>: <c>utf8</c> if all keys are valid UTF-8, otherwise <c>base64</c>.</param>
-/// <param name="Keys">With <c>keys=true</c>: its keys, in byte order.</param>
+/// <param name="Keys">With <c>keys=true</c>: the lease's keys, in byte order.</param>
 public sealed record LeaseInfo(
     [property: JsonNumberHandling(JsonNumberHandling.AllowReadingFromString | JsonNumberHandling.WriteAsString)] long Id,
     string Ttl,
@@ -26,11 +26,11 @@ public sealed record LeaseList(IReadOnlyList<LeaseInfo> Leases);
 /// <summary>The body of <c>POST /v1/locks/{name}</c>.</summary>
 /// <param name="Ttl">The time to live of the lock's lease: a duration of at least <c>1s</c>.</param>
 /// <param name="Wait">How long to wait for the lock, as a duration; <c>0s</c> does not wait.</param>
-/// <param name="Owner">The caller's name. A request with the holder's name gets the holder's token again.</param>
+/// <param name="Owner">The caller's name. If a caller of this name already holds the lock, the response repeats its token.</param>
 public sealed record AcquireLockRequest(string Ttl = "10s", string Wait = "30s", string? Owner = null);
 
 /// <summary>A lock that is held.</summary>
-/// <param name="Token">The fencing token for <c>RaftStore-Fence</c>. Each holder's is higher than the one before.</param>
+/// <param name="Token">The fencing token for <c>RaftStore-Fence</c>. Each holder gets a higher token than the previous holder.</param>
 /// <param name="Lease">The id of the lease that the holder must renew, a string in JSON.</param>
 /// <param name="Owner">Only in reads: the holder's name; empty if it gave none.</param>
 /// <param name="Waiting">Only in reads: the number of waiters.</param>

@@ -10,21 +10,21 @@ namespace RaftStore.Contracts;
 /// <param name="DurableIndex">The last entry synced to the node's disk.</param>
 /// <param name="FirstIndex">The first entry in memory.</param>
 /// <param name="SnapshotIndex">The last entry in the newest snapshot; 0 if there is none.</param>
-/// <param name="Revision">The store's revision on this node. It is absent while a snapshot is loaded, as are the fields up to <c>quota</c>.</param>
+/// <param name="Revision">The store's revision on this node. The fields from here to <c>quota</c> are absent while a snapshot is loading.</param>
 /// <param name="CompactedRevision">The oldest revision that can still be read.</param>
 /// <param name="RulesVersion">The version of the rules by which the cluster applies commands.</param>
-/// <param name="MaxRulesVersion">The newest such version that this node supports.</param>
+/// <param name="MaxRulesVersion">The newest rules version that this node supports.</param>
 /// <param name="Keys">The number of keys; needs the permission <c>metrics</c>.</param>
 /// <param name="Bytes">The size of all keys and values; needs the permission <c>metrics</c>.</param>
 /// <param name="Version">The server's version.</param>
 /// <param name="HasLogSpace">False while the disk is full.</param>
 /// <param name="HasMemory">False while the memory is nearly full.</param>
-/// <param name="Disk">Only while the next snapshot does not fit on the disk.</param>
-/// <param name="Loading">Only while the node loads a snapshot.</param>
-/// <param name="Divergence">Only while the node is quarantined.</param>
-/// <param name="Repair">Only while a quarantined node is repaired.</param>
-/// <param name="StateHash">The hash at the last applied multiple of 1,000, or at the index in the parameter <c>at</c>; null before the first.</param>
-/// <param name="Detail">Only until the node has started: what it does or waits for.</param>
+/// <param name="Disk">Present only while the next snapshot does not fit on the disk.</param>
+/// <param name="Loading">Present only while the node loads a snapshot.</param>
+/// <param name="Divergence">Present only while the node is quarantined.</param>
+/// <param name="Repair">Present only while a quarantined node is being repaired.</param>
+/// <param name="StateHash">The hash at the last applied index divisible by 1,000, or at the index in parameter <c>at</c>; null if none yet.</param>
+/// <param name="Detail">What the starting node is doing or waiting for; absent once it has started.</param>
 public sealed record NodeStatus(
     string? Id = null, string? Name = null, string? ClusterId = null, string? Phase = null, string? Role = null, long Term = 0,
     [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? Leader = null,
@@ -41,8 +41,8 @@ public sealed record NodeStatus(
 public sealed record StartupStatus(string Name, string Phase, string Detail, long UptimeMs, string Version);
 
 /// <summary>How full the store is on a node.</summary>
-/// <param name="UsedBytes">What counts towards the quota; needs the permission <c>metrics</c>.</param>
-/// <param name="HistoryBytes">The part of that which is compacted before a put is refused; needs the permission <c>metrics</c>.</param>
+/// <param name="UsedBytes">The bytes that count towards the quota; needs the permission <c>metrics</c>.</param>
+/// <param name="HistoryBytes">The used bytes that hold history, which is compacted when puts need the space; needs the permission <c>metrics</c>.</param>
 /// <param name="LimitBytes">The cluster's quota or the node's own, whichever is lower.</param>
 /// <param name="Alarm">True if puts are refused, or soon will be.</param>
 /// <param name="ReadOnly">True if the cluster refuses every put.</param>
@@ -53,7 +53,7 @@ public sealed record DiskSpace(long FreeBytes, long NeededBytes);
 
 /// <summary>A TLS certificate of a node.</summary>
 /// <param name="For"><c>clients</c> or <c>nodes</c>.</param>
-/// <param name="NotAfter">When it expires.</param>
+/// <param name="NotAfter">When the certificate expires.</param>
 public sealed record CertificateInfo(string For, DateTime NotAfter);
 
 /// <summary>A node's memory.</summary>

@@ -53,7 +53,7 @@ public sealed record PutOperation(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte>
 /// <param name="Prev">True to return the deleted items.</param>
 public sealed record DeleteOperation(bool Prev = false) : KeySelector;
 
-/// <summary>Reads the selected keys, as the operations before it left them.</summary>
+/// <summary>Reads the selected keys, including the changes made by earlier operations of the transaction.</summary>
 /// <param name="Limit">The most items to return, at least 1; absent for all.</param>
 public sealed record GetOperation(int? Limit = null) : KeySelector;
 
@@ -62,15 +62,15 @@ public sealed record GetOperation(int? Limit = null) : KeySelector;
 public record TransactionSummary(bool Succeeded);
 
 /// <summary>The response to <c>POST /v1/txn</c>.</summary>
-/// <param name="Revision">The store's revision afterwards. A transaction that changes nothing makes no revision.</param>
-/// <param name="Responses">One for each operation of the branch that ran, in the same order.</param>
+/// <param name="Revision">The store's revision afterwards. A transaction that changes nothing does not advance the revision.</param>
+/// <param name="Responses">One response for each operation of the branch that ran, in the same order.</param>
 /// <param name="Explain">With <c>explain=true</c>: the first condition that did not hold.</param>
 public sealed record TransactionResponse(bool Succeeded, long Revision, IReadOnlyList<OperationResponse> Responses, FailedCompare? Explain = null)
     : TransactionSummary(Succeeded);
 
 /// <summary>A condition that did not hold.</summary>
-/// <param name="Compare">Its index in the request, counted from 0.</param>
-/// <param name="Saw">The item that it was compared with; null if the key does not exist.</param>
+/// <param name="Compare">The condition's index in the request, counted from 0.</param>
+/// <param name="Saw">The item that the condition was tested against; null if the key does not exist.</param>
 public sealed record FailedCompare(int Compare, KvItem? Saw = null);
 
 /// <summary>The result of one operation, in the field with the operation's name.</summary>

@@ -3,7 +3,7 @@ namespace RaftStore.Simulation;
 /// <summary>The coverage points: rare situations that the faults should cause.</summary>
 public static class CoveragePoints
 {
-    /// <summary>This many runs reach all points, with any seeds; fewer may miss some by chance.</summary>
+    /// <summary>The number of runs that reaches all coverage points, whatever the seeds. Fewer runs may miss some points by chance.</summary>
     public const ulong MinSeeds = 1000;
 
     private static readonly string[] OfDisksAndStates =

@@ -231,7 +231,7 @@ internal sealed class SimulationRun : World
         }
     }
 
-    // Some machines stay broken in the second phase. The members in force must do without them.
+    // Some machines stay broken in the second phase. The cluster must make progress without them.
     private void Heal()
     {
         IReadOnlyList<SimulatedMachine> broken = _membership.Budget.DrawPermanentFailures();
@@ -259,7 +259,7 @@ internal sealed class SimulationRun : World
             machine.Disk.CapacityBytes = long.MaxValue;
             if (machine.IsUp && machine.Disk.HasGivenUp)
             {
-                // A process that was paused may not have noticed yet. It would end at its next write, and nobody restarts it after the healing.
+                // A paused process may not have noticed the failed file system yet. It would exit at its next write, and nothing would restart it.
                 machine.Kill("its file system has to be mounted again");
             }
 

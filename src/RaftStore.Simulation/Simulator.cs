@@ -6,7 +6,7 @@ namespace RaftStore.Simulation;
 
 /// <summary>The result of a run.</summary>
 /// <param name="Seed">The seed of the run.</param>
-/// <param name="TraceHash">Equal for equal runs, in any process.</param>
+/// <param name="TraceHash">A hash of the trace. Identical runs have the same hash, in any process.</param>
 /// <param name="Profile">The faults that the seed drew.</param>
 /// <param name="Counts">How the clients' requests ended.</param>
 /// <param name="CoverageHits">How often each coverage point was reached.</param>
@@ -15,7 +15,7 @@ namespace RaftStore.Simulation;
 public sealed record SimulationResult(ulong Seed, string TraceHash, FaultProfile Profile, WorkloadCounts Counts, IReadOnlyDictionary<string,
     long> CoverageHits, long VirtualMs, string? Failure)
 {
-    /// <summary>The time and the broken rule alone; null if all rules held.</summary>
+    /// <summary>The broken rule and its time, without the trace; null if all rules held.</summary>
     public string? BrokenRule { get; init; }
 }
 

@@ -10,13 +10,13 @@ public static class SpeedBenchmark
     /// <summary>The default number of seeds for a measurement.</summary>
     public const ulong DefaultSeeds = 100;
 
-    /// <summary>Slightly more than a hundred, because clients that wait for a lost machine start nothing in the meantime.</summary>
+    /// <summary>Slightly above the target rate of 100, because a client that waits for a lost machine sends no requests.</summary>
     private const int OperationsPerSecond = 110;
 
     private const int Machines = 3;
 
-    /// <summary>Warm-up runs, with other seeds. Code is compiled when it is first used, which takes a second once and is not part of the simulation. This
-    /// many runs use nearly all of it.</summary>
+    /// <summary>The number of warm-up runs, which use other seeds. They trigger nearly all JIT compilation, which takes a second and should not be
+    /// measured.</summary>
     private const ulong WarmUpSeeds = 20;
 
     /// <summary>Runs <paramref name="count"/> seeds one by one, starting with <paramref name="first"/>, and prints the result.</summary>

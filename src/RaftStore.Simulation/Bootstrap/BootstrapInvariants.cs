@@ -7,7 +7,7 @@ namespace RaftStore.Simulation.Bootstrap;
 /// <summary>Invariants of machines that bootstrap a cluster and know only a DNS name and the number of initial members.</summary>
 internal sealed class BootstrapInvariants(World world)
 {
-    /// <summary>A node may forget machines that it has not heard of for this long, in microseconds; clocks run fast.</summary>
+    /// <summary>How long a node certainly remembers a silent machine, in microseconds. It is half the real limit, because clocks may run fast.</summary>
     private const long RememberedUs = PeerDiscovery.ForgottenAfterMs * 1000 / 2;
 
     private readonly SortedDictionary<string, NodeIdentity> _durable = new(StringComparer.Ordinal);
@@ -18,21 +18,21 @@ internal sealed class BootstrapInvariants(World world)
     /// <summary>Called when a machine has chosen the initial members.</summary>
     public void OnMembersChosen(BootstrappingNode node) => _firm[node.Name] = new Moment(node.Incarnation, world.Events.NowUs);
 
-    /// <summary>Called when another machine asked a searching machine, which then knows the other one.</summary>
+    /// <summary>Called when a machine that is still discovering peers receives a probe, and so learns of the caller.</summary>
     public void Asked(string caller, int callerIncarnation, BootstrappingNode asked)
         => _asks.Add((caller, callerIncarnation, asked.Name, asked.Incarnation, world.Events.NowUs));
 
     /// <summary>Called when the disk of a machine is empty again.</summary>
     public void Wiped(BootstrappingNode node) => _durable.Remove(node.Name);
 
-    /// <summary>There are two clusters, so an operator wipes all disks of one at the same time.</summary>
+    /// <summary>Called when an operator abandons a stuck or duplicate cluster and wipes the disks of its members.</summary>
     public void GivenUp(ClusterId cluster) => _formed.Remove(cluster.Value);
 
     /// <summary>A machine that joins must never have bootstrapped a cluster.</summary>
     public void Joins(BootstrappingNode node)
         => Require.That(!_durable.ContainsKey(node.Name), $"{node.Name} asks to join, although its disk says that it is founding a cluster");
 
-    /// <summary>Called when a disk durably holds that identity.</summary>
+    /// <summary>Checks the identity that is durable on a machine's disk against the identity that was there before.</summary>
     public void Found(BootstrappingNode node, NodeIdentity? identity)
     {
         NodeIdentity? before = _durable.GetValueOrDefault(node.Name);
@@ -93,7 +93,7 @@ internal sealed class BootstrapInvariants(World world)
         }
     }
 
-    // Two clusters may be bootstrapped only if none of the machines could know of another's list.
+    // Two clusters may be bootstrapped only if no initial member of either cluster could have known of the other cluster's members.
     private void CheckApart(Bootstrapped one, Bootstrapped other)
     {
         Require.That(

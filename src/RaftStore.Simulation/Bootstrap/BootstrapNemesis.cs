@@ -15,7 +15,7 @@ internal sealed class BootstrapNemesis(World world, SimulatedBootstrap bootstrap
     /// <summary>The approximate number of disk operations of one machine's bootstrap; power cuts are drawn from this range.</summary>
     private const int MaxOperations = 30;
 
-    /// <summary>With at least this many initial members, one of them may be lost together with its confirmation: the rest is a majority.</summary>
+    /// <summary>The smallest cluster that keeps a quorum if an initial member loses its disk after it confirmed the bootstrap.</summary>
     private const int MinMembersToLoseOne = 3;
 
     private readonly RandomStream _random = new(world.Seed, "nemesis of the founding");

@@ -42,7 +42,7 @@ internal sealed class BootstrapResponder(PeerIdentity self, BootstrapState state
     /// <summary>True for a probe request.</summary>
     public static bool IsProbe(byte[] request) => ProtobufMessages.TryParse<HandshakeRequest>(Unpack(request, out _)) is { Channel: HandshakeChannel.Probe };
 
-    /// <summary>Builds an initial member's response; null if it refuses.</summary>
+    /// <summary>Parses another initial member's response; returns null if that member refused the handshake.</summary>
     public BootstrapStatus? ReadStatus(string initialMember, byte[] response)
     {
         try
@@ -59,8 +59,8 @@ internal sealed class BootstrapResponder(PeerIdentity self, BootstrapState state
 
     /// <summary>Builds the response to a request.</summary>
     /// <param name="request">The request.</param>
-    /// <param name="member">The member that the machine is; null if none yet.</param>
-    /// <param name="members">The members that it then knows.</param>
+    /// <param name="member">The machine's identity as a member; null if it is not a member yet.</param>
+    /// <param name="members">The configuration that the machine has applied, if it is a member.</param>
     /// <param name="nowMs">The machine's monotonic time.</param>
     /// <param name="take">Receives an initial member's message; returns false if that ended the process.</param>
     public byte[]? Answer(byte[] request, PeerIdentity? member, Configuration? members, long nowMs, Func<BootstrapStatus, bool> take)

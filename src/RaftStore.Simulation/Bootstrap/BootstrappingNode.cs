@@ -20,7 +20,7 @@ internal sealed class BootstrappingNode
     /// <summary>How long one node may take to answer, in microseconds.</summary>
     private const long ResponseTimeoutUs = 2_000_000;
 
-    /// <summary>The time between two exchanges with an initial member, without a change and after one, in microseconds.</summary>
+    /// <summary>The time between status exchanges with an initial member, in microseconds. After a change, <c>MaxChangedUs</c> applies.</summary>
     private const long ExchangeUs = 250_000;
     private const long MaxChangedUs = 5_000;
 
@@ -50,25 +50,25 @@ internal sealed class BootstrappingNode
     /// <summary>Counts the starts and ends of the process.</summary>
     public int Incarnation { get; private set; }
 
-    /// <summary>True while its process runs and belongs to no cluster.</summary>
+    /// <summary>True while the machine's process runs and belongs to no cluster.</summary>
     public bool IsUp { get; private set; }
 
-    /// <summary>True while it asks a cluster to let it join.</summary>
+    /// <summary>True while the machine asks a cluster to let it join.</summary>
     public bool Joins { get; private set; }
 
-    /// <summary>True once it belongs to the cluster.</summary>
+    /// <summary>True once the machine belongs to the cluster.</summary>
     public bool IsOver => !Machine.Id.IsNone;
 
-    /// <summary>True while it is bootstrapping a cluster, durably or not.</summary>
+    /// <summary>True while the machine is bootstrapping a cluster, even if it has written nothing to disk yet.</summary>
     public bool IsBootstrapping => IsUp && _responder is { Formation: not null };
 
-    /// <summary>True while it is searching and no list is on its disk. While this is true, it remembers every machine that asks it.</summary>
+    /// <summary>True while the machine is discovering peers and has no member list on disk. In this state it remembers every machine that probes it.</summary>
     public bool IsSearching => IsUp && !Joins && OnDisk is null;
 
     /// <summary>The node's bootstrap progress, in a few words.</summary>
     public string Detail => IsOver ? "member" : IsUp ? _detail : "down";
 
-    /// <summary>The identity on its disk.</summary>
+    /// <summary>The identity on the machine's disk.</summary>
     public NodeIdentity? OnDisk
     {
         get
@@ -111,7 +111,7 @@ internal sealed class BootstrappingNode
         _world.Trace.Print($"{Name} stops: {why}");
     }
 
-    /// <summary>The disk is lost, or an operator wipes it.</summary>
+    /// <summary>Empties the disk, to simulate a disk loss or a wipe by an operator.</summary>
     public void Wipe(string why)
     {
         End();
@@ -120,7 +120,7 @@ internal sealed class BootstrappingNode
         _world.Trace.Print($"{Name} has an empty disk: {why}");
     }
 
-    /// <summary>Another machine with an empty disk takes over its name and address. This machine's disk is lost, and so is its member.</summary>
+    /// <summary>Replaces the machine by one with the same name and address and an empty disk. The old disk and its member id are lost.</summary>
     public void Replace(SimulatedMachine machine)
     {
         Wipe("it was lost while the others founded a cluster");
@@ -290,7 +290,7 @@ internal sealed class BootstrappingNode
         _bootstrap.Membership.Join(Machine, autoPromote: true, NodeId.None, DrawMember);
     }
 
-    // A node that the search knows, and that now answers clients.
+    // Draws a running machine whose client URL was found by discovery; null if there is none.
     private SimulatedMachine? DrawMember(RandomStream random)
     {
         SimulatedMachine[] up = [.. _world.Machines.Where(machine => machine.IsUp && _clients.Contains(SimulatedBootstrap.ClientAddressOf(machine)))];
@@ -329,7 +329,7 @@ internal sealed class BootstrappingNode
         }));
     }
 
-    // True if the process keeps running.
+    // Handles another initial member's status. Returns false if that ended the process.
     private bool Take(BootstrapStatus status)
     {
         int incarnation = Incarnation;

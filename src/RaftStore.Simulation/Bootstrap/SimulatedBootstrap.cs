@@ -13,9 +13,8 @@ namespace RaftStore.Simulation.Bootstrap;
 /// join. The rest of the run begins once a majority of the initial members is formed; the remaining machines continue in parallel.</summary>
 internal sealed class SimulatedBootstrap
 {
-    /// <summary>How long it may take to form a cluster, in microseconds, once every machine runs, every frame arrives and every DNS response is right. A few
-    /// rounds of a second each are enough. The rest is for the case that two lists are on disks but neither can be bootstrapped any more, so that an operator
-    /// must give them up.</summary>
+    /// <summary>The time limit for forming a cluster once all faults have ended, in microseconds. A few rounds of one second are normally enough. The limit is
+    /// longer because two conflicting member lists may be on disk, and an operator must then abandon both.</summary>
     private const long MaxHealedUs = 45_000_000;
 
     /// <summary>How often operators check on stuck machines, and how long they wait before the first time, in microseconds.</summary>
@@ -100,7 +99,7 @@ internal sealed class SimulatedBootstrap
         _world.Coverage.Hit("spare machine left out of the founding", _nodes.Count(node => _world.InitialMembers.FindByName(node.Name) is null));
     }
 
-    /// <summary>Ends all faults: every machine runs, and the name shows them all.</summary>
+    /// <summary>Ends all faults: every machine runs, and DNS returns all machines.</summary>
     public void Heal()
     {
         IsHealed = Names.IsRight = true;
@@ -151,8 +150,8 @@ internal sealed class SimulatedBootstrap
     public void Joined(SimulatedMachine machine)
         => _world.Coverage.Hit("machine joined by discovery", _nodes.Exists(node => node.Machine == machine) ? 1 : 0);
 
-    /// <summary>Called when a machine is durably formed. It runs as a member once a majority is formed too, possibly a moment later than a real server
-    /// would.</summary>
+    /// <summary>Called when a machine has durably recorded that its cluster is formed. The machine starts to run as a member once a majority has recorded the
+    /// same, which may be a moment later than a real server would start.</summary>
     public void Formed(BootstrappingNode node, NodeIdentity identity)
     {
         if (IsBootstrapped)
@@ -208,7 +207,7 @@ internal sealed class SimulatedBootstrap
         }
     }
 
-    // The machine had confirmed the bootstrap, and lost its disk before the others had finished. Its member is lost, and the machine must not return under that
+    // An initial member confirmed the bootstrap, and lost its disk before the other members had finished. The machine must never return under the same member
     // id.
     private void Lose(BootstrappingNode initialMember, NodeId member)
     {
@@ -245,7 +244,7 @@ internal sealed class SimulatedBootstrap
         return node.Answer(request);
     }
 
-    // What a running node tells initial members that were away, and machines that are searching.
+    // Returns the responder with which a running member answers probes, and initial members that missed the bootstrap.
     private BootstrapResponder ResponderOf(SimulatedMachine machine, NodeIdentity identity)
     {
         if (_responders.TryGetValue(machine.Number, out (int Incarnation, BootstrapResponder Responder) front) && front.Incarnation == machine.Incarnation)
@@ -271,7 +270,7 @@ internal sealed class SimulatedBootstrap
         return responder;
     }
 
-    // What the discovery documentation asks operators to do: give up a bootstrap that cannot finish, on every disk that holds it.
+    // Acts as the discovery documentation tells operators to: if a bootstrap cannot finish, wipes every disk that took part in it.
     private void Look()
     {
         foreach (BootstrappingNode node in _nodes.Where(node => !node.IsOver && !node.Joins))

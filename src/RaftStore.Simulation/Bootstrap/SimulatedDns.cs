@@ -49,7 +49,7 @@ internal sealed class SimulatedDns(World world, SimulatedBootstrap bootstrap, Di
         return world.Machines.LastOrDefault(machine => machine.Address == address);
     }
 
-    /// <summary>True if something other than a node answers at that address.</summary>
+    /// <summary>True if something other than a node answers at the given address.</summary>
     public static bool IsForeign(string address) => address.StartsWith(ForeignAddress, StringComparison.Ordinal);
 
     // A replacement machine is in the same half as the one it replaces.

@@ -22,7 +22,7 @@ internal sealed class SimulatedRpc
     private uint _lastNumber;
 
     /// <summary>Creates the network.</summary>
-    /// <param name="world">The run.</param>
+    /// <param name="world">The simulated world.</param>
     /// <param name="serve">Answers a request at a machine, given the caller and its incarnation; null for no response.</param>
     public SimulatedRpc(World world, Func<BootstrappingNode, int, SimulatedMachine, byte[], byte[]?> serve)
     {
@@ -41,7 +41,7 @@ internal sealed class SimulatedRpc
 
     /// <summary>Sends a request.</summary>
     /// <param name="caller">The machine that asks.</param>
-    /// <param name="asked">The machine that is asked; null if there is none.</param>
+    /// <param name="asked">The recipient; null if no machine has the address.</param>
     /// <param name="request">The request.</param>
     /// <param name="timeoutUs">When to give up, in microseconds from now.</param>
     /// <param name="onResponse">Called exactly once, and never immediately: with the response, or null if there is none.</param>

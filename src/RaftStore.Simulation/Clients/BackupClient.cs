@@ -4,8 +4,8 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Simulation.Clients;
 
-/// <summary>Takes backups of running machines, like <c>GET /v1/snapshot</c>. Some backups wait for a read confirmation first. Then it captures the state, and
-/// receives its bytes step by step while the faults continue.</summary>
+/// <summary>Takes backups of running machines, like <c>GET /v1/snapshot</c>. Some backups wait for a read confirmation first. The client then captures the
+/// state, and receives the backup step by step while the faults continue.</summary>
 internal sealed class BackupClient
 {
     private const long MaxEveryUs = 6_000_000;
@@ -44,7 +44,7 @@ internal sealed class BackupClient
         }
     });
 
-    /// <summary>Called after an iteration of a machine's event loop: checks for its response.</summary>
+    /// <summary>Called after an iteration of a machine's event loop: checks whether the machine has responded.</summary>
     public void AfterIteration(SimulatedMachine machine)
     {
         if (machine != _machine)
@@ -109,7 +109,7 @@ internal sealed class BackupClient
         machine.ScheduleLoop(0);
     }
 
-    // Each step is sent later than the previous one. If the machine dies in between, the stream is cut off.
+    // Sends the backup in chunks, with a delay between them. If the machine dies between two chunks, the stream is cut off.
     private void Stream(SimulatedMachine machine, CapturedState captured)
     {
         List<byte> bytes = [];

@@ -6,8 +6,8 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Clients;
 
-/// <summary>Checks backups: a complete one restores exactly the revision that it was taken at, and one that is cut or has a single changed byte is
-/// refused.</summary>
+/// <summary>Checks that a complete backup restores exactly the revision it was taken at, and that a backup is refused if it is truncated or has a single
+/// changed byte.</summary>
 internal sealed class BackupInvariants(World world, Workload workload, RandomStream random)
 {
     private const string Path = "/backup/file.snap";

@@ -10,11 +10,11 @@ namespace RaftStore.Simulation.Clients;
 /// have taken effect or not.</summary>
 internal sealed class ClientHistory(World world)
 {
-    /// <summary>The prefix of all keys; nothing else starts with it.</summary>
+    /// <summary>The prefix of all keys in this history. No other key starts with this prefix.</summary>
     private const string FirstKey = "key";
     private const string EndOfKeys = "kez";
 
-    /// <summary>No limit depends on the machine's speed, so that the seed alone decides the verdict.</summary>
+    /// <summary>The checker is limited by steps and not by time, so that the verdict depends only on the seed.</summary>
     private static readonly CheckOptions Options = new() { MaxSteps = 20_000_000, Time = Timeout.InfiniteTimeSpan, UnitsPerSecond = 1_000_000 };
 
     private readonly List<Operation> _operations = [];
@@ -25,7 +25,7 @@ internal sealed class ClientHistory(World world)
 
     /// <summary>Records that a read was answered.</summary>
     /// <param name="atRevision">The revision that was read; -1 for the newest.</param>
-    /// <param name="newest">The newest revision when it was answered; -1 if the node need not have had it.</param>
+    /// <param name="newest">The newest revision when the read was answered; -1 if the node was allowed to be behind.</param>
     public void Read(int client, long sentAt, string key, KvItem? item, long atRevision, long newest) => _operations.Add(new Operation
     {
         Client = client,

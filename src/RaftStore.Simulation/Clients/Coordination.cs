@@ -8,13 +8,13 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Clients;
 
-/// <summary>Requests about leases, locks, fences, repeated writes and transactions, and what their responses must say. Each client has at most one lease and
-/// one claim on the only lock. No other key than theirs is touched.</summary>
+/// <summary>Generates requests about leases, locks, fences, retried writes and transactions, and checks the responses. Each client has at most one lease and
+/// one claim on the only lock. These requests use keys of their own.</summary>
 internal sealed class Coordination(World world)
 {
     private const string Lock = ModelStore.LockName;
 
-    /// <summary>A clock that runs slow or fast may shorten a lease by this part of it, as measured by a perfect clock.</summary>
+    /// <summary>The fraction by which clock drift may shorten a lease, as measured by a perfect clock.</summary>
     private const double MaxClockError = 0.5;
 
     private readonly Dictionary<int, Client> _clients = [];
@@ -81,7 +81,7 @@ internal sealed class Coordination(World world)
                 client.Lease = 0;
                 break;
             case "lock":
-                // The client forgets a waiting claim, which ends with its lease.
+                // If the client only joined the lock's queue, it does not track its claim. The claim ends when the lease does.
                 client.Token = result.Version;
                 world.Coverage.Hit(result.Version == 0 ? "lock's queue joined" : "lock taken");
                 break;
@@ -97,7 +97,7 @@ internal sealed class Coordination(World world)
     /// <summary>Called if the outcome is unknown, or the request was refused.</summary>
     public void Unanswered(int number, SimulatedRequest request)
     {
-        // The lease may be gone now, and its end would look too early.
+        // The revocation may have been applied. Forget the lease, or it would seem to have expired too early.
         _clients[number].Lease = request.Value == "revoke" ? 0 : _clients[number].Lease;
     }
 
@@ -129,7 +129,7 @@ internal sealed class Coordination(World world)
         return Request("transaction", new KvTransaction([KvCompare.Of(key, KvCompareTarget.Exists, KvCompareOperator.Equal, 0)], ifAbsent, ifPresent).Encode());
     }
 
-    // The last put is refused if the client has no lease, or if that has ended. Then the first put must not happen either.
+    // The nested put is refused if the client has no live lease. In that case the outer put must not be applied either.
     private SimulatedRequest DrawNested(byte[] key, long lease)
     {
         KvOperations ifOften = new();
@@ -151,7 +151,7 @@ internal sealed class Coordination(World world)
             return;
         }
 
-        // Once a later holder has written, no earlier one can.
+        // Once a later lock holder has written, the writes of earlier holders must be refused.
         Require.That(client.Token >= client.FencedBefore, $"a write with fence {client.Token} was applied after one with {client.FencedBefore}");
         _fencedWith = Math.Max(_fencedWith, client.Token);
     }
@@ -185,7 +185,7 @@ internal sealed class Coordination(World world)
 
         public long Token { get; set; }
 
-        /// <summary>The highest token with which a write had been answered when this client's request was sent.</summary>
+        /// <summary>The highest fencing token of any write that had succeeded when this client sent its request.</summary>
         public long FencedBefore { get; set; }
     }
 }

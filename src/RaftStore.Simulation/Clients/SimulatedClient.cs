@@ -36,7 +36,7 @@ internal sealed class SimulatedClient
     /// <summary>Set when only the last write and the last read remain.</summary>
     public bool IsFinishing { get; set; }
 
-    /// <summary>True once both have been answered.</summary>
+    /// <summary>True once the client's last write and last read have been answered.</summary>
     public bool IsFinished => _finalResponses >= 2;
 
     /// <summary>Schedules the next request.</summary>
@@ -50,7 +50,7 @@ internal sealed class SimulatedClient
     }
 
     /// <summary>Handles the response to the open request, if it has arrived.</summary>
-    /// <returns>True if there was one: the client no longer waits.</returns>
+    /// <returns>True if the response had arrived, so that the client no longer waits.</returns>
     public bool TakeResponse()
     {
         SimulatedRequest request = _request!;
@@ -65,7 +65,7 @@ internal sealed class SimulatedClient
         return true;
     }
 
-    /// <summary>Called when the machine it is waiting for has stopped, so that no response will come.</summary>
+    /// <summary>Called when the machine that the client is waiting for has stopped, so that no response will come.</summary>
     public void MachineEnded()
     {
         if (_request!.Command is not null)
@@ -81,7 +81,7 @@ internal sealed class SimulatedClient
         _machine = _workload.DrawMachine();
         if (!_machine.IsUp)
         {
-            // No machine was asked; the client soon asks another one.
+            // The drawn machine is down, so nothing was sent. The client retries soon.
             _world.Events.After(_workload.DrawRetryUs(), Send);
             return;
         }
@@ -251,7 +251,7 @@ internal sealed class SimulatedClient
 
     private static string? ValueOf(KvItem? item) => item is { } held ? Encoding.ASCII.GetString(held.Value.Span) : null;
 
-    // If the quarantine was lifted in the meantime, the request may have waited for the event loop.
+    // A quarantined machine must not respond. A response is allowed if the quarantine was lifted while the request waited for the event loop.
     private void CheckMayRespond(SimulatedRequest request)
         => Require.That(!_isQuarantined || _machine!.Replica!.Status.Divergence is null,
         $"{_machine!.Id} answers a request ({request.Kind}) that arrived while it was quarantined");

@@ -6,12 +6,12 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Clients;
 
-/// <summary>One watch that lasts the whole run. It reads from a machine's published state, pauses, and moves to other machines. What it gets must be exactly
-/// the model's changes.</summary>
-/// <remarks>It schedules no events, because each one draws a number that decides the order of the others. So watchers do not change a seed's run.</remarks>
+/// <summary>A watch that lasts the whole run, pauses, and moves between machines. The changes it receives must equal the model's changes.</summary>
+/// <remarks>A watcher schedules no events, so that it does not change a seed's run: each scheduled event would draw a random number that affects the order of
+/// other events.</remarks>
 internal sealed class SimulatedWatcher
 {
-    /// <summary>How long it waits for a silent machine before it moves: long enough for some restarts.</summary>
+    /// <summary>How long the watcher waits for a silent machine before it moves to another. Some restarts finish within this time.</summary>
     private const long TimeoutUs = 1_000_000;
 
     private static readonly string[] Prefixes = ["", "key", "key3", "own"];
@@ -44,7 +44,7 @@ internal sealed class SimulatedWatcher
         long nowUs = _world.Events.NowUs;
         if (machine.Replica!.View is null && _random.OneIn(2))
         {
-            // It is loading a snapshot. A watch would rarely be there by chance.
+            // Move to this machine, because it is loading a snapshot. A watch would rarely meet that case by chance.
             (_machine, _last) = (machine, (machine, machine.Incarnation, machine.Replica.Snapshots.Installed));
         }
 
@@ -58,7 +58,7 @@ internal sealed class SimulatedWatcher
         _dueUs = nowUs + _random.Between(0, _random.OneIn(100) ? 2_000_000 : 60_000);
     }
 
-    /// <summary>Reads up to that machine's revision.</summary>
+    /// <summary>Reads all remaining changes, up to the given machine's revision.</summary>
     public void Finish(SimulatedMachine machine)
     {
         KvView view = machine.Replica!.View!;
@@ -103,7 +103,7 @@ internal sealed class SimulatedWatcher
         }
     }
 
-    // One message for each revision that concerns this watch, in order, with all its changes, and no other message.
+    // Expects exactly one message for each revision that matches this watch, in order, with all matching changes.
     private void Compare(SimulatedMachine machine, KvView view, List<WatchMessage> messages, long upTo)
     {
         int next = 0;
@@ -119,7 +119,7 @@ internal sealed class SimulatedWatcher
             bool isSame = got.Revision == revision && got.Changes.Count == expected.Count;
             for (int i = 0; isSame && i < expected.Count; i++)
             {
-                // What a compacted revision replaced may be gone.
+                // At or below the compacted revision, the previous value of a key may no longer be available.
                 bool hasPrevious = _query.WantsPrevious && (revision > view.CompactedRevision || got.Changes[i].Previous is not null);
                 isSame = IsSame(view, got.Changes[i].Item, expected[i].Item)
                     && IsSame(view, got.Changes[i].Previous ?? default, hasPrevious ? expected[i].Previous ?? default : default);

@@ -10,7 +10,7 @@ namespace RaftStore.Simulation.Clients;
 /// <summary>Clients that read and write a few keys through random machines, one request at a time each, and record the responses.</summary>
 internal sealed class Workload
 {
-    /// <summary>Written once in runs that corrupt a machine's state, and then only read, so that the false value stays.</summary>
+    /// <summary>A key that is written once and then only read, so that an injected corruption of its value is not overwritten.</summary>
     public const string LastingKey = "lasting";
 
     private const int MaxKeys = 8;
@@ -85,7 +85,7 @@ internal sealed class Workload
         }
     }
 
-    /// <summary>Records that a client has sent a request to that machine.</summary>
+    /// <summary>Records that a client has sent a request to the given machine.</summary>
     public void Asked(SimulatedMachine machine, SimulatedClient client)
     {
         while (_waiting.Count <= machine.Number)
@@ -98,7 +98,7 @@ internal sealed class Workload
         waiting.ResponsesSeen = -1;
     }
 
-    /// <summary>Watchers read. The clients that wait for that machine and have a response take it, in the order in which they asked.</summary>
+    /// <summary>Lets the watchers read. Then the clients that wait for the machine take their responses, in the order of their requests.</summary>
     public void AfterIteration(SimulatedMachine machine)
     {
         foreach (SimulatedWatcher watcher in _watchers)
@@ -111,7 +111,7 @@ internal sealed class Workload
             return;
         }
 
-        // A client that asked since the last check may have been answered at once; the others only by an event loop that counted it.
+        // Poll the clients only if the machine's response count has changed, or a new request was sent, which may have been answered at once.
         Waiting waiting = _waiting[machine.Number];
         long responses = machine.Replica!.ResponseCount;
         if (waiting.ResponsesSeen != responses)
@@ -146,7 +146,7 @@ internal sealed class Workload
 
     public SimulatedMachine DrawMachine()
     {
-        // Every request draws one, so the candidates are counted instead of listed.
+        // This runs for every request, so count the candidates instead of allocating a list.
         IReadOnlyList<SimulatedMachine> machines = _world.Machines;
         int present = 0;
         for (int i = 0; i < machines.Count; i++)
@@ -192,18 +192,18 @@ internal sealed class Workload
         };
     }
 
-    /// <summary>Records that a client has seen that revision.</summary>
+    /// <summary>Records that a client has seen the given revision.</summary>
     public void Answered(long revision) => _newestRevision = Math.Max(_newestRevision, revision);
 
-    /// <summary>Records that a client was told that everything below that revision is gone.</summary>
+    /// <summary>Records that a client was told that all revisions below the given one are compacted.</summary>
     public void Compacted(long revision) => CompactedRevision = Math.Max(CompactedRevision, revision);
 
-    /// <summary>Revisions compacted before a read began are gone for that read.</summary>
+    /// <summary>Checks that a read cannot see revisions that were compacted before the read began.</summary>
     public static void CheckCompacted(KvView view, long compactedRevision)
         => Require.That(view.CompactedRevision >= compactedRevision,
             $"revision {view.CompactedRevision} can still be read, although a compaction to {compactedRevision} had already been answered");
 
-    /// <summary>Records a key's value at a revision, and checks another revision.</summary>
+    /// <summary>Checks a key's value against earlier reads, at the given revision and at a random readable revision.</summary>
     public void Read(KvView view, string key, long revision)
     {
         _past.Read(view, key, revision);
@@ -214,7 +214,7 @@ internal sealed class Workload
 
     public SimulatedRequest LastRead() => SimulatedRequest.Read(KeyName(_random.Below(MaxKeys)));
 
-    /// <summary>Every watcher reads what is left. The cluster must have converged.</summary>
+    /// <summary>Every watcher reads its remaining changes. The cluster must have converged.</summary>
     public void FinishWatches() => Array.ForEach(_watchers, watcher => watcher.Finish(_world.Present[0]));
 
     /// <summary>Checks the responses that clients received.</summary>
@@ -248,7 +248,7 @@ internal sealed class Workload
     {
         public List<SimulatedClient> Clients { get; } = [];
 
-        /// <summary>How many responses its node had given at the last check; -1 if a client has asked since.</summary>
+        /// <summary>How many responses the machine had sent at the last check; -1 if a client has asked since.</summary>
         public long ResponsesSeen { get; set; } = -1;
     }
 }

@@ -10,7 +10,7 @@ internal sealed class SimulatedDirectory
     /// <summary>The names that certainly survive a power cut.</summary>
     public SortedDictionary<string, object> DurableNames { get; } = new(StringComparer.Ordinal);
 
-    /// <summary>The file or directory at that path, relative to here; null if there is none.</summary>
+    /// <summary>The file or directory at a path relative to this directory; null if there is none.</summary>
     public object? Find(string path, bool durable)
     {
         object? named = this;
@@ -29,7 +29,7 @@ internal sealed class SimulatedDirectory
         return named;
     }
 
-    /// <summary>The names of one kind in this directory, in order.</summary>
+    /// <summary>The sorted names of either the files or the subdirectories in this directory.</summary>
     public List<string> List<T>(bool durable) => [.. (durable ? DurableNames : Names).Where(pair => pair.Value is T).Select(pair => pair.Key)];
 
     /// <summary>Every file below this directory, ordered by name; a file with several names appears once for each.</summary>
@@ -45,7 +45,7 @@ internal sealed class SimulatedDirectory
         }
     }
 
-    /// <summary>Makes programs see what is durable, here and below.</summary>
+    /// <summary>Discards the name changes that are not durable, in this directory and its subdirectories.</summary>
     public void Forget()
     {
         Names.Clear();
@@ -56,7 +56,7 @@ internal sealed class SimulatedDirectory
         }
     }
 
-    /// <summary>Copies what is durable, or what programs see, here and below. All of it is durable in the copy.</summary>
+    /// <summary>Copies the durable or the visible version of this directory tree. Everything in the copy is durable.</summary>
     public SimulatedDirectory Copy(bool durable, Dictionary<SimulatedFile, SimulatedFile> copies)
     {
         SimulatedDirectory copy = new();
@@ -83,9 +83,9 @@ internal sealed class SimulatedDirectory
 
 /// <summary>A change of names that a power cut may undo as a whole until every directory involved has been synced.</summary>
 /// <param name="From">The directory that loses a name; null for none.</param>
-/// <param name="Removed">That name.</param>
+/// <param name="Removed">The name that is removed.</param>
 /// <param name="To">The directory that gains a name; null for none.</param>
-/// <param name="Added">That name.</param>
+/// <param name="Added">The name that is added.</param>
 /// <param name="Named">The file or directory with the new name.</param>
 internal sealed record NameChange(SimulatedDirectory? From, string Removed, SimulatedDirectory? To, string Added, object? Named)
 {

@@ -45,10 +45,10 @@ public sealed class SimulatedDisk : IFileSystem
     /// <summary>How many operations have failed with EIO since the current process was started.</summary>
     public long IoErrors { get; private set; }
 
-    /// <summary>How the last planned failure happened; null before the first.</summary>
+    /// <summary>The exception thrown by the last injected failure; null if there was none yet.</summary>
     public StorageIoException? PlannedFailure { get; private set; }
 
-    /// <summary>Maximum bytes of all files together. A write that needs more, or a new name, fails with ENOSPC.</summary>
+    /// <summary>Maximum bytes of all files together. When the disk is full, growing or creating a file fails with ENOSPC.</summary>
     public long CapacityBytes { get; set; } = long.MaxValue;
 
     /// <summary>Bytes of all files together.</summary>
@@ -119,17 +119,16 @@ public sealed class SimulatedDisk : IFileSystem
         ((SimulatedFile)Find(path)!).Damage(offsetBytes, bytes);
     }
 
-    /// <summary>The contents of <see cref="CopyDurable"/>, without copying them; read them at once.</summary>
+    /// <summary>A view of what <see cref="CopyDurable"/> would copy. The view is valid only until the disk is next used.</summary>
     internal DurableView Durable => new(_root);
 
-    /// <summary>True once the file system fails every operation. It must be mounted again, and that ends the process.</summary>
+    /// <summary>True once the file system fails every operation. Only a remount helps, which ends the process.</summary>
     public bool HasGivenUp { get; private set; }
 
     /// <summary>A number that changes whenever the durable image's contents may have changed.</summary>
     public long DurableVersion { get; private set; }
 
-    /// <summary>The process ends, but the machine keeps running: nothing is lost, and open files are closed. A file system that had given up is mounted
-    /// again.</summary>
+    /// <summary>The process ends, but the machine keeps running: nothing is lost, and open files are closed. A failed file system is remounted.</summary>
     public void ProcessKilled()
     {
         if (HasGivenUp)
@@ -351,7 +350,7 @@ public sealed class SimulatedDisk : IFileSystem
         _pendingNames.Add(change);
     }
 
-    // A file may have two names, or none that is durable yet. Each file is visited once, in an order that depends only on names.
+    // A file may have two names, or no durable name yet. Each file is visited once, in an order that depends only on names.
     private List<SimulatedFile> AllFiles() => [.. _root.AllFiles(durable: true).Concat(_root.AllFiles(durable: false)).Distinct()];
 
     private sealed class Unlocker(SimulatedDisk disk, SimulatedFile file) : IDisposable

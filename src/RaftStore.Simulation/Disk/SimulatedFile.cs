@@ -21,7 +21,7 @@ internal sealed class SimulatedFile
     /// <summary>The durable sectors; null for a sector of zeros.</summary>
     private byte[]?[] _durable = [];
 
-    /// <summary>One bit for each sector written since the last sync, whether that succeeded or not.</summary>
+    /// <summary>One bit for each sector written since the last sync, whether that sync succeeded or not.</summary>
     private ulong[] _dirty = [];
 
     private readonly List<int> _taken = [];
@@ -35,8 +35,8 @@ internal sealed class SimulatedFile
     /// <summary>The durable image's current contents, for a later comparison.</summary>
     public DurableImage DurableImage => new((byte[]?[])_durable.Clone(), DurableLengthBytes);
 
-    /// <summary>Whether the durable image still has the same first bytes, or the same whole file if it was shorter then. A sector that is the same object is
-    /// unchanged, since none in durable storage is changed in place; other sectors are compared by bytes.</summary>
+    /// <summary>Whether the first bytes of the durable file still equal the given image. If the image is shorter than that count, the lengths must match too.
+    /// Durable sectors are never changed in place, so only sectors that are different objects are compared by bytes.</summary>
     public bool IsUnchanged(in DurableImage image, long bytes)
     {
         if (bytes > image.LengthBytes && DurableLengthBytes != image.LengthBytes)
@@ -96,8 +96,8 @@ internal sealed class SimulatedFile
         DurableLengthBytes = LengthBytes;
     }
 
-    /// <summary>Fails to write the dirty sectors, as Linux does. Any part of them reaches the durable image, but all of them count as written. The lost ones
-    /// can be read until the system drops them from memory. No later sync writes them, and a power cut loses them.</summary>
+    /// <summary>Simulates a failed sync on Linux: a random subset of the dirty sectors becomes durable, but all are marked clean. The unwritten sectors stay
+    /// readable until they are evicted from the page cache. No later sync writes them, and a power cut loses them.</summary>
     public void FailSync(RandomStream random)
     {
         foreach (int sector in TakeDirty())
@@ -116,7 +116,7 @@ internal sealed class SimulatedFile
         }
     }
 
-    /// <summary>Keeps or loses each unsynced sector, and with the last kept one also the file's growth. Sectors that a sync failed to write are lost.</summary>
+    /// <summary>Randomly keeps or loses each unsynced sector; the file grows only to the last kept one. Sectors of a failed sync are lost.</summary>
     /// <returns>The number of lost sectors.</returns>
     public int PowerCut(RandomStream random)
     {

@@ -19,8 +19,8 @@ internal sealed class DiskFault
     private readonly ClusterInvariants _invariants;
     private readonly RandomStream _random;
 
-    // What a machine knew for certain when its disk was damaged, by machine number: it never continues with less. A power cut may lose the note of the
-    // durable end after the last sync. Then rot in what that sync wrote cannot be told from a torn tail.
+    // What each machine had durably when its disk was damaged, by machine number. The machine must never continue with less. One exception: a power cut may
+    // lose the record of the log's durable end, and then damage to the last synced data looks like a torn tail.
     private readonly Dictionary<int, (long Committed, long Term, long SectorsLost)> _known = [];
 
     public DiskFault(World world, MembershipWorkload membership, ClusterInvariants invariants)
@@ -87,8 +87,8 @@ internal sealed class DiskFault
         }
         catch (StorageIoException exception)
         {
-            // If only requests that need space are refused, a node keeps running. It stops if the file system reports a full disk for any operation: after a
-            // failed sync the disk's contents are unknown, whatever the reason.
+            // A node must keep running if only writes that need more space fail. It may stop if an injected ENOSPC hits an arbitrary operation, because after a
+            // failed sync the disk's contents are unknown, whatever the error.
             bool isPlanned = exception == machine.Disk.PlannedFailure;
             Require.That(exception.Errno != NoSpace || isPlanned, $"{machine.Id} stops because its disk is full: {exception.Message}");
             _world.Coverage.Hit("log failed");

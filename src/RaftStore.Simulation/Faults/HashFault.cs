@@ -34,7 +34,7 @@ internal sealed class HashFault
         }
     }
 
-    /// <summary>The frame as that machine receives it.</summary>
+    /// <summary>Returns the frame that the receiver gets, with a false state hash if the receiver is the victim.</summary>
     public byte[] Pass(SimulatedMachine receiver, NodeId from, PeerChannel channel, byte[] frame)
     {
         bool isMeant = receiver == _victim && _repair is { IsQuarantined: false, IsOver: false };

@@ -5,7 +5,7 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>What an operator does about a quarantined machine: perhaps restart it, which changes nothing, and then have it repaired.</summary>
+/// <summary>Simulates an operator who handles a quarantined machine: the operator may restart it, to no effect, and then requests a repair.</summary>
 internal sealed class RepairOperator
 {
     private readonly World _world;
@@ -17,8 +17,8 @@ internal sealed class RepairOperator
     private bool _isAsked;
     private int _incarnation;
 
-    /// <summary>Takes care of a machine.</summary>
-    /// <param name="isRight">Whether its state is right after all, as far as a person can tell by comparing it with the others.</param>
+    /// <summary>Creates the operator for one machine.</summary>
+    /// <param name="isRight">Whether the machine's state is in fact correct, as far as a person can tell by comparing it with other machines.</param>
     public RepairOperator(World world, MembershipWorkload membership, RandomStream random, SimulatedMachine machine, Func<bool> isRight)
     {
         _world = world;

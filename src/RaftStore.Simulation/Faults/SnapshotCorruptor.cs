@@ -10,12 +10,12 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>Rewrites a snapshot so that one value is different but every checksum is right, even the state hash. A node cannot tell it from a true one by
-/// itself.</summary>
+/// <summary>Rewrites a snapshot so that one value is different but every checksum is right, even the state hash. A node cannot detect this corruption without
+/// comparing its state with other nodes.</summary>
 internal static class SnapshotCorruptor
 {
     /// <summary>Rewrites the newest snapshot in a data directory that is not in use.</summary>
-    /// <returns>The changed version; null if there is no snapshot, or if it lacks the key with the lasting value.</returns>
+    /// <returns>The changed version; null if there is no snapshot, or if it lacks the key <c>Workload.LastingKey</c>.</returns>
     public static CorruptVersion? Rewrite(IFileSystem files, string dataPath)
     {
         using DataDirectory directory = DataDirectory.Open(files, dataPath);
@@ -32,7 +32,7 @@ internal static class SnapshotCorruptor
             return null;
         }
 
-        // A node that had this state all along would not have recorded the right hash.
+        // Delete the checkpoint file: a node whose state had been corrupt all along would not have recorded the correct hash there.
         files.Delete(CheckpointFile.PathIn(directory.WalPath));
         files.SyncDirectory(directory.WalPath);
         files.Delete($"{directory.SnapshotPath}/{latest.FileName}");
@@ -94,7 +94,7 @@ internal static class SnapshotCorruptor
         }
     }
 
-    // The keys follow the tables, of which only the lengths matter here.
+    // In a snapshot, the keys come after the tables. Only the lengths of the tables are needed to find the keys.
     private static int KeysOffset(byte[] content)
     {
         _ = SnapshotFormat.ReadHeader(content, out int tables, out _);

@@ -11,8 +11,8 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>I12: every queue, table and buffer stays within its limit. Runs are too short to fill the larger ones, so each is also compared with the objects
-/// it should count. That finds double counting and leaks long before the limit is reached.</summary>
+/// <summary>I12: every queue, table and buffer stays within its limit. Runs are too short to fill the larger ones, so each counter is also compared with the
+/// objects it counts. That finds double counting and leaks long before the limit is reached.</summary>
 internal static class BoundInvariants
 {
     /// <summary>Maximum bytes of a log that can be ready for writing: the one in use, the retained spares, and one more.</summary>
@@ -34,8 +34,8 @@ internal static class BoundInvariants
         }
     }
 
-    /// <summary>Called when a starting node has read its disk. Of the log, only entries that may still be cut, or that followers may need, can be in memory.
-    /// Everything else is applied, so startup needs no more memory than the node did when it ran.</summary>
+    /// <summary>Called when a starting node has read its disk. Only entries that may still be truncated, or that followers may need, may be in memory. All
+    /// other entries must be applied, so that startup needs no more memory than the running node did.</summary>
     public static void CheckStart(NodeId id, RecoveredNode recovered)
     {
         RecoveredLog found = recovered.Found;
@@ -52,13 +52,13 @@ internal static class BoundInvariants
     {
         RaftLog log = core.Log;
 
-        // Entries that this node's disk lacks stay in memory, however full the window is.
+        // Entries that are not yet on this node's disk stay in memory, even beyond the limit CatchUpBytes.
         bool mustKeep = log.Count > 0 && log[0].LastIndex > core.DurableIndex;
         Check(id, "bytes of applied entries that are kept", mustKeep ? 0 : log.AppliedBytes, core.Options.CatchUpBytes);
         Check(id, "reads waiting for a confirmation", core.ReadsWaiting, core.Options.MaxPendingReads);
 
-        // The leader refuses proposals based on this number, so it must return to zero together with the entries it counts. Entries that the leader starts
-        // with, its first entry and configurations are always accepted.
+        // The leader refuses proposals based on UnappliedBytes, so that count must be zero when all entries are applied. The limit does not apply to the
+        // entries that a leader inherits, its first entry, or configurations.
         bool isAllApplied = log.AppliedIndex == log.Last.Index;
         Require.That((log.UnappliedBytes == 0) == isAllApplied && log.UnappliedBytes >= 0,
             $"{id} has applied {log.AppliedIndex} of a log up to {log.Last} and counts {log.UnappliedBytes} bytes unapplied");

@@ -45,10 +45,10 @@ internal sealed class ClusterInvariants
     /// <summary>The run's coverage points.</summary>
     public Coverage Coverage => _world.Coverage;
 
-    /// <summary>The newest configuration that any node knows to be committed, and its entry.</summary>
+    /// <summary>The newest configuration that any node knows to be committed, and the index of its entry.</summary>
     public (long Index, Configuration Configuration) CommittedConfiguration => _configurations.Committed;
 
-    /// <summary>The configuration last seen in force on that member's machine.</summary>
+    /// <summary>The configuration last seen in force on the given member's machine.</summary>
     public (long Index, Configuration Configuration)? LastConfigurationOf(NodeId id) => _configurations.LastOf(id);
 
     /// <summary>Called when the cluster has bootstrapped.</summary>
@@ -72,7 +72,7 @@ internal sealed class ClusterInvariants
     /// <summary>Called when an operator received the result of a membership change.</summary>
     public void Told(MembershipChange change, AdminOutcome outcome) => _configurations.Told(change, outcome);
 
-    /// <summary>Called when a member received a frame from a removed one.</summary>
+    /// <summary>Called when a member received a frame from a removed member.</summary>
     public void HeardRemoved(NodeId to, NodeId from, PeerChannel channel, byte[] frame)
     {
         bool isCampaign = new FrameDecoder(_world.Cluster, to).TryDecode(from, channel, frame, out Message? message) is null
@@ -80,13 +80,13 @@ internal sealed class ClusterInvariants
         Coverage.Hit("removed node ignored", isCampaign ? 1 : 0);
     }
 
-    /// <summary>Whether that entry would survive the worst possible power cut on a machine.</summary>
+    /// <summary>Whether the entry at the given index would survive the worst possible power cut on a machine.</summary>
     public bool IsEntryDurable(SimulatedMachine machine, long index) => _durability.IsEntryDurable(machine, index);
 
     /// <summary>The term of the entry that would be at that index after the worst possible power cut on a machine; -1 if there would be none.</summary>
     public long DurableTermAt(SimulatedMachine machine, long index) => _durability.DurableTermAt(machine, index);
 
-    /// <summary>The term and the vote that would survive a power cut on that machine.</summary>
+    /// <summary>The term and the vote that would survive a power cut on the given machine.</summary>
     public HardState DurableHardState(SimulatedMachine machine) => _durability.DurableHardState(machine);
 
     /// <summary>Called when a starting node has read its disk.</summary>
@@ -119,7 +119,7 @@ internal sealed class ClusterInvariants
         Kv.Reads.KvView? view = machine.Replica.View;
         Require.That(view is not null || core.Role == RaftRole.Follower, $"{machine.Id} is {core.Role} of term {core.Term} while it has no state");
 
-        // While a snapshot is loaded there is nothing to see; afterwards the checks continue from the earlier values.
+        // While a snapshot is loading, the node has no state to observe. Keep the earlier values for the next check.
         Observed now = view is null
             ? before with { Role = core.Role, Term = core.Term, Commit = core.CommitIndex }
             : new(core.Role, core.Term, core.CommitIndex, core.AppliedIndex, view.AppliedIndex, view.Revision, view.CompactedRevision);

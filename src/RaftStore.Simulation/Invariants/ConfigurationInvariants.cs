@@ -25,13 +25,13 @@ internal sealed class ConfigurationInvariants
     /// <summary>Called when the cluster has bootstrapped.</summary>
     public void Bootstrapped() => Commit(0, _world.InitialMembers);
 
-    /// <summary>The newest configuration that any node knows to be committed, and its entry.</summary>
+    /// <summary>The newest configuration that any node knows to be committed, and the index of its entry.</summary>
     public (long Index, Configuration Configuration) Committed { get; private set; }
 
-    /// <summary>The configuration last seen in force on that member's machine, whether it is running or not.</summary>
+    /// <summary>The configuration last seen in force on the given member's machine, whether it is running or not.</summary>
     public (long Index, Configuration Configuration)? LastOf(NodeId id) => _seen.TryGetValue(id, out Seen? seen) ? (seen.Index, seen.Configuration) : null;
 
-    /// <summary>Called when a batch with a configuration is committed, in that term at the latest.</summary>
+    /// <summary>Called when a batch with a configuration is committed. The commit happened in the given term or earlier.</summary>
     public void Commit(EntryBatch batch, long term)
     {
         foreach (Entry entry in batch)
@@ -126,7 +126,7 @@ internal sealed class ConfigurationInvariants
     public bool HasNewMembers(SimulatedMachine machine)
         => _seen.TryGetValue(machine.Id, out Seen? before) && !AreEqual(before.Applied, machine.Replica!.Core.AppliedConfiguration);
 
-    /// <summary>True if the members in a machine's new snapshot had reached the machine in an earlier snapshot.</summary>
+    /// <summary>True if the machine learned the members in its new snapshot from a snapshot that it installed, and not from its log.</summary>
     public bool IsOfSecondGeneration(SimulatedMachine machine)
         => machine.Replica!.Core is var core && core.ConfigurationIndex > 0 && core.ConfigurationIndex <= core.AppliedIndex
             && !_committed.ContainsKey(core.ConfigurationIndex);
@@ -181,7 +181,7 @@ internal sealed class ConfigurationInvariants
         }
     }
 
-    // What a leader may do with the membership between two checks.
+    // Checks that the leader's commits and membership changes since the last check were allowed.
     private void CheckLeader(SimulatedMachine machine, Seen before, Seen now)
     {
         NodeId id = machine.Id;
@@ -196,7 +196,7 @@ internal sealed class ConfigurationInvariants
 
         if (now.Commit > before.Commit)
         {
-            // A leader counts acknowledgements before it appends, so it counted by its previous configuration.
+            // A leader counts acknowledgements before it appends a new configuration, so this commit used the quorum of the previous configuration.
             EntryId last = new(now.Commit, now.Term);
             CheckMajorities(before.Configuration, voter => IsDurableOn(voter, last), () => $"{id} commits {last} without a majority that holds it durably");
         }
@@ -229,7 +229,7 @@ internal sealed class ConfigurationInvariants
             $"entry {index} at {id} changes {Describe(before)} to {Describe(now)}: each can decide without the other");
     }
 
-    // Brute force: for every set of voters that can decide under one configuration, the remaining voters must be too few to decide under the other.
+    // Brute force: for every quorum of one configuration, the remaining voters must not be a quorum of the other configuration.
     private static bool DoQuorumsMeet(Configuration one, Configuration other)
     {
         NodeId[] all = [.. one.AllVoterIds.Union(other.AllVoterIds)];
@@ -249,7 +249,7 @@ internal sealed class ConfigurationInvariants
     public static bool Decides(Configuration configuration, Func<NodeId, bool> agrees)
         => IsMajority(configuration.VoterIds, agrees) && (!configuration.IsJoint || IsMajority(configuration.OutgoingIds, agrees));
 
-    // It stops asking once there are enough, because some responses are read from a disk.
+    // Stops as soon as a majority agrees, because asking a voter may require reading its disk.
     private static bool IsMajority(IReadOnlyCollection<NodeId> voters, Func<NodeId, bool> agrees)
     {
         int missing = (voters.Count / 2) + 1;
@@ -269,7 +269,7 @@ internal sealed class ConfigurationInvariants
         => Require.That(Decides(configuration, agrees),
             $"{broken()}: of {Describe(configuration)} only {string.Join(',', configuration.AllVoterIds.Where(agrees))}");
 
-    // A machine that is down or has lost its disk cannot be asked. Its durable image shows whether it had the entry, if it can be read.
+    // For a machine that is down, the durable image shows whether it had the entry. A wiped or damaged disk is assumed to have had it.
     private bool IsDurableOn(NodeId id, EntryId entry)
     {
         SimulatedMachine? machine = _world.Machine(id);
@@ -287,7 +287,7 @@ internal sealed class ConfigurationInvariants
         return replica.Core.DurableIndex >= entry.Index && (term == entry.Term || entry.Index < replica.Core.Log.Base.Index);
     }
 
-    // All nodes agree on committed configurations: a node has applied the one that was committed at that index.
+    // A node's applied configuration must be the configuration that was committed as of its applied index.
     private void CheckApplied(NodeId id, SimulatedMachine machine)
     {
         RaftNode core = machine.Replica!.Core;
@@ -298,7 +298,7 @@ internal sealed class ConfigurationInvariants
 
     private Configuration At(long index)
     {
-        // Starts with the newest, which is nearly always the right one.
+        // Search from the newest configuration, which is nearly always the one needed.
         int place = _committed.Count - 1;
         while (place >= 0 && _committed.GetKeyAtIndex(place) > index)
         {
@@ -308,7 +308,7 @@ internal sealed class ConfigurationInvariants
         return place < 0 ? _world.InitialMembers : _committed.GetValueAtIndex(place);
     }
 
-    // A node that joined knows the members it was told then, until it has applied an entry with others.
+    // A node that joined may still use the configuration it received when joining, until it has applied the log up to that configuration.
     private bool IsOf(long index, Configuration configuration, NodeId holder)
     {
         Configuration told = _world.Machine(holder)!.Identity!.InitialMembers;

@@ -7,7 +7,7 @@ namespace RaftStore.Simulation.Invariants;
 
 /// <summary>A disk fault somewhere in a data directory: a flipped bit, a sector that reads as zeros, or a sector overwritten by a misdirected write.</summary>
 /// <param name="Region">The damaged part.</param>
-/// <param name="Kind">What happened to it.</param>
+/// <param name="Kind">What happened to the damaged part.</param>
 internal sealed record Damage(string Region, string Kind, string Path, int OffsetBytes)
 {
     /// <summary>The damage, for the trace.</summary>
@@ -81,7 +81,7 @@ internal sealed record Damage(string Region, string Kind, string Path, int Offse
             _ => Anywhere("record", segment),
         };
 
-        // Damage only the parts with content, because most of a segment, and of a page with a slot, is zeros.
+        // Prefer bytes that are not zero, because log segments and the pages that hold slots consist mostly of zeros.
         (string, string, int)? Anywhere(string region, string path)
         {
             using IFile content = disk.Open(path, FileOpenMode.Read);

@@ -6,8 +6,8 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Checks how startup reacts to a single disk fault: it refuses and names the file, or it finds everything that was there. It never takes part with
-/// a shortened log, a different vote or a different state. Tested on copies of disks in use, as a killed process would leave them.</summary>
+/// <summary>Checks startup after a single disk fault: the node must either refuse to start and name the file, or recover all its data. It must never run with a
+/// shortened log, a different vote or a different state. The check uses copies of live disks, as a killed process would leave them.</summary>
 internal sealed class DamageInvariants
 {
     private const long MaxEveryUs = 8_000_000;
@@ -63,7 +63,7 @@ internal sealed class DamageInvariants
         Require.That(found.Start.HardState == whole.Start.HardState,
             $"{which}: startup finds {found.Start.HardState}, not {whole.Start.HardState}");
 
-        // A tail that nobody was told of may be lost in part, together with some of the commit indexes in it.
+        // Part of the unacknowledged tail of the log may be lost, together with the commit indexes recorded there.
         bool isSameState = found.StateHash == whole.StateHash || found.Start.Applied.Index < whole.Start.Applied.Index;
         Require.That(
             found.Start.Base == whole.Start.Base && isSameState,

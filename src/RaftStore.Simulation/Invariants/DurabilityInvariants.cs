@@ -39,12 +39,12 @@ internal sealed class DurabilityInvariants
             return;
         }
 
-        // The entry comes after every index at which some machine was still at an older revision.
+        // The write's entry comes after every index at which some machine still showed an older revision.
         CheckQuorum(_states.GetViewBetween((0, 0), (revision - 1, long.MaxValue)).Max.Index + 1, $"revision {revision} was acknowledged");
     }
 
-    /// <summary>A machine has applied an entry that its own disk lacks: then a quorum of the others has it, or a power cut could take back what readers
-    /// saw.</summary>
+    /// <summary>Called when a machine has applied an entry that is not on its own disk. A quorum of other machines must have the entry durably, or a power cut
+    /// could undo what readers saw.</summary>
     public void AppliedEarly(NodeId id, long index)
     {
         if (_random.OneIn(CheckedOneIn))
@@ -66,7 +66,7 @@ internal sealed class DurabilityInvariants
             return holds;
         }
 
-        // A configuration takes effect with its entry, so the leader may have counted by one that is not committed yet.
+        // A configuration takes effect when it is appended, so the leader may have used the quorum of an uncommitted configuration.
         (long committedIndex, Configuration committed) = _configurations.Committed;
         bool isSafe = ConfigurationInvariants.Decides(committed, Holds) || _world.Machines.Any(machine => !machine.Id.IsNone
             && _configurations.LastOf(machine.Id) is (long last, { } configuration) && last > committedIndex
@@ -76,12 +76,12 @@ internal sealed class DurabilityInvariants
             + $"{string.Join(',', holders.Where(one => one.Value).Select(one => one.Key))} hold entry {index}");
     }
 
-    /// <summary>A process that starts has everything on its durable image, and the durable image has no errors.</summary>
+    /// <summary>Checks that a starting process has recovered the whole log from its durable image, and that the image has no errors.</summary>
     public void Started(SimulatedMachine machine)
     {
         if (machine.IsDamaged)
         {
-            // The allowed state was checked when the disk was damaged.
+            // DiskFault checks the state with which a damaged machine may start.
             return;
         }
 
@@ -123,7 +123,7 @@ internal sealed class DurabilityInvariants
         }
     }
 
-    /// <summary>Whether a node that starts from that durable image would find the entry. The last read is valid until the durable image changes.</summary>
+    /// <summary>Whether a node that starts from the machine's durable image would find the entry. The result is cached until the image changes.</summary>
     public bool IsEntryDurable(SimulatedMachine machine, long index)
     {
         long version = machine.Disk.DurableVersion;
@@ -135,16 +135,16 @@ internal sealed class DurabilityInvariants
         return end.LastIndex >= index;
     }
 
-    /// <summary>The term of the entry that a node would find at an index when it starts from that durable image; -1 for none. Entries covered by the snapshot
-    /// have the snapshot's term.</summary>
+    /// <summary>The term of the entry that a node would find at an index when it starts from the machine's durable image; -1 for none. Entries covered by the
+    /// snapshot have the snapshot's term.</summary>
     public long DurableTermAt(SimulatedMachine machine, long index) => Read(machine).TermAt(index);
 
-    /// <summary>The term and the vote that a node would find when it starts from that durable image.</summary>
+    /// <summary>The term and the vote that a node would find when it starts from the machine's durable image.</summary>
     public HardState DurableHardState(SimulatedMachine machine) => Read(machine).HardState;
 
     private static EntryId LastOf(RecoveredLog log) => log.Batches.Count == 0 ? log.Base : log.Batches[^1].Last;
 
-    // The scan at startup, without the writes that follow it. It runs every few acknowledgements, so it must cost far less than a startup.
+    // Scans the log as startup does, but writes nothing. This runs every few acknowledgements, so it must be much cheaper than a startup.
     private LogEndReader Read(SimulatedMachine machine)
     {
         if (!_readers.TryGetValue(machine.Number, out DurableStateReader? reader))

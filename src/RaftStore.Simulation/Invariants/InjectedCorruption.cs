@@ -4,12 +4,12 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>A version whose value differs from the written one.</summary>
-/// <param name="Key">Its key.</param>
-/// <param name="ModRevision">Its revision.</param>
+/// <summary>A version of a key whose stored value differs from the value that was written.</summary>
+/// <param name="Key">The corrupted key.</param>
+/// <param name="ModRevision">The revision of the corrupted version.</param>
 internal sealed record CorruptVersion(string Key, long ModRevision)
 {
-    /// <summary>The prefix of every false value; no client writes a value that begins like this.</summary>
+    /// <summary>The prefix of every corrupted value; no client writes a value that begins like this.</summary>
     public const byte Mark = (byte)'w';
 
     /// <summary>True for a value that nobody wrote.</summary>
@@ -17,8 +17,8 @@ internal sealed record CorruptVersion(string Key, long ModRevision)
 }
 
 /// <summary>Tracks a value that a fault has corrupted in one machine's state.</summary>
-/// <remarks>The false value is known, so every wrong state and every wrong response can be recognised. They are excused from the rules about equal states and
-/// explained responses, and from no others. The value can reach another machine only in a snapshot from a leader that has it.</remarks>
+/// <remarks>The corrupted value is known, so every wrong state and every wrong response can be recognised. They are exempt only from the checks of state
+/// equality and linearizability. The value can reach another machine only in a snapshot from a leader that has it.</remarks>
 internal sealed class InjectedCorruption(World world)
 {
     private bool _hasLed;
@@ -32,7 +32,7 @@ internal sealed class InjectedCorruption(World world)
     /// <summary>True once another machine has received the corrupted version.</summary>
     public bool HasSpread { get; private set; }
 
-    /// <summary>True if a state contains the false version.</summary>
+    /// <summary>True if a state contains the corrupted version.</summary>
     public bool IsIn(KvView? view)
     {
         if (Version is null || view is null)
@@ -67,8 +67,8 @@ internal sealed class InjectedCorruption(World world)
         _hasLed |= machine.Replica.Core.Role == Raft.RaftRole.Leader;
     }
 
-    /// <summary>Called when a client received this value; if it is false, it proves nothing about the writes.</summary>
-    /// <returns>True if the value is false but allowed: the machine has it, or answered through a leader that had it.</returns>
+    /// <summary>Called when a client received a value. A corrupted value proves nothing about the writes.</summary>
+    /// <returns>True if the value is corrupted but allowed: the machine has it, or answered through a leader that had it.</returns>
     public bool IsExpected(SimulatedMachine machine, string? value)
     {
         if (!CorruptVersion.IsCorrupt(value))

@@ -30,7 +30,7 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
 
         seen.Looked = log.Last;
 
-        // Entries once found committed here stay committed and were already checked. Only a new commit index adds more.
+        // Committed entries are checked only once, so check again only when the commit index has changed.
         EntryId commit = new(core.CommitIndex, log.TermAt(core.CommitIndex));
         if ((everything || seen.Commit != commit) && CheckCommitted(machine.Id, commit, core.Term))
         {
@@ -38,8 +38,8 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         }
     }
 
-    /// <summary>I3: every later leader's log contains a committed entry. A late winner, in an older term than that of the commit, need not have it, because
-    /// nobody follows it any more.</summary>
+    /// <summary>I3: a committed entry is in the log of every later leader. A node that wins a delayed election for a term older than the commit may lack the
+    /// entry, because no quorum follows that node any more.</summary>
     public void BecameLeader(SimulatedMachine machine)
     {
         RaftNode core = machine.Replica!.Core;
@@ -57,7 +57,7 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         }
     }
 
-    // The previous end of this log, if it is still there, was already checked with everything before it.
+    // If the log still contains the last entry that was checked, skip that entry and all entries before it.
     private static int FirstToLookAt(EntryId looked, RaftLog log)
     {
         if (looked == log.Last)
@@ -85,8 +85,8 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         }
     }
 
-    // I8, with I2: an entry committed at an index is committed there permanently, on every node. This walks back from the commit index, batch by batch, to
-    // entries already known to be committed, since this node may no longer have some in memory. False if no node has an entry that ends there.
+    // I8, with I2: an entry committed at an index stays committed there, on every node. This walks back from the commit index through the recorded batches,
+    // since this node may no longer have them in memory. Returns false if no recorded batch ends at the commit index.
     private bool CheckCommitted(NodeId id, EntryId end, long term)
     {
         bool isKnown = _byEnd.ContainsKey(end);
@@ -131,7 +131,7 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
             return;
         }
 
-        // Entries covered by a snapshot have its term there, which is never lower. A replaced entry has a lower one.
+        // For an entry covered by a snapshot, the disk reports the snapshot's term, which is never lower. A replaced entry would have a lower term.
         seen.Durable = durable;
         long onDisk = invariants.DurableTermAt(machine, durable.Index);
         Require.That(onDisk >= durable.Term,
@@ -168,7 +168,7 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         /// <summary>Where the log ended.</summary>
         public EntryId End { get; set; }
 
-        /// <summary>How far it was compared with the others.</summary>
+        /// <summary>The last entry of the log that was compared with the logs of other members.</summary>
         public EntryId Looked { get; set; }
 
         /// <summary>The member's last committed entry.</summary>
@@ -177,7 +177,7 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         /// <summary>The durable index that was last compared with the durable image.</summary>
         public EntryId Durable { get; set; }
 
-        /// <summary>True from when entries were replaced before they were durable, until the last one is.</summary>
+        /// <summary>Set when entries are replaced before they are durable; cleared when the log's last entry is durable.</summary>
         public bool IsTruncatedWhileWriting { get; set; }
     }
 

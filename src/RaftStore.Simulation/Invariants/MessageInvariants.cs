@@ -3,7 +3,7 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Invariants of messages: no second vote in a term, and nothing that is not durable.</summary>
+/// <summary>Invariants of messages: a node never votes twice in a term, and never promises anything that is not yet durable.</summary>
 internal sealed class MessageInvariants(ClusterInvariants invariants)
 {
     private readonly Dictionary<(NodeId Voter, long Term), NodeId> _votes = [];
@@ -14,7 +14,7 @@ internal sealed class MessageInvariants(ClusterInvariants invariants)
         switch (message)
         {
             case VoteRequest request:
-                // A candidate asks only once its own vote is durable.
+                // A candidate requests votes only after its own vote is durable.
                 Voted(sender, request.Term, sender.Id);
                 Spoke(sender, request.Term);
                 break;
@@ -63,17 +63,17 @@ internal sealed class MessageInvariants(ClusterInvariants invariants)
         }
     }
 
-    /// <summary>Whether that voter gave its vote of that term to the candidate.</summary>
+    /// <summary>Whether the voter voted for the candidate in the given term.</summary>
     public bool HasVoted(NodeId voter, long term, NodeId candidate) => _votes.TryGetValue((voter, term), out NodeId votedFor) && votedFor == candidate;
 
-    // A removed server disturbs nobody: a node that knows of the committed removal does not even answer it. An earlier response may have been held back, so the
-    // voter's applied index decides.
+    // A removed server must not disrupt the cluster: a voter that has applied the removal does not answer its vote requests. The check uses the applied
+    // configuration, because the voter may have delayed a response that it created earlier.
     private static void NotForRemoved(SimulatedMachine sender, NodeId candidate)
         => Require.That(
             !sender.Replica!.Status.AppliedConfiguration.WasRemoved(candidate),
             $"{sender.Id} answers the campaign of {candidate}, although it applied the entry that removed {candidate}");
 
-    // I6, for all durable images: a vote that was sent stays on the disk as long as its term, and a vote on the disk was asked for.
+    // I6, for durable images: a vote that was sent stays on disk until the term changes, and every vote on disk was requested by its candidate.
     private void StartedWithVote(SimulatedMachine machine, HardState found)
     {
         if (_votes.TryGetValue((machine.Id, found.Term), out NodeId given))
@@ -89,7 +89,7 @@ internal sealed class MessageInvariants(ClusterInvariants invariants)
         }
     }
 
-    // I6: one vote per term, over all messages ever sent, and none is sent before it would survive a power cut.
+    // I6: across all messages ever sent, a node casts one vote per term, and sends no vote before it is durable.
     private void Voted(SimulatedMachine machine, long term, NodeId candidate)
     {
         NodeId voter = machine.Id;

@@ -6,8 +6,8 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Applies the committed log to a <see cref="ModelStore"/>, and compares states and responses with it. Equal hashes cannot reveal a mistake that all
-/// nodes make; this can.</summary>
+/// <summary>Applies the committed log to a <see cref="ModelStore"/>, and compares states and responses with it. Unlike a comparison of hashes, the model
+/// reveals a mistake that all nodes make.</summary>
 internal sealed class ModelInvariants(ClusterInvariants invariants)
 {
     private readonly ModelStore _store = new(invariants.Coverage);
@@ -22,10 +22,10 @@ internal sealed class ModelInvariants(ClusterInvariants invariants)
 
     public ModelKeys Keys => _store.Keys;
 
-    /// <summary>Gets only the changes of settings, which have no model. It is made during the run, where exceptions of the product are caught.</summary>
+    /// <summary>A real store that applies only settings changes, which the model lacks. It is created lazily, so that the run catches its exceptions.</summary>
     private KvStore Settings => field ??= new();
 
-    /// <summary>The highest revision that a compaction or the settings allowed a node to drop, as of that entry.</summary>
+    /// <summary>The highest revision that a compaction or the settings allowed a node to drop, as of the given log index.</summary>
     public long DroppableAt(long index) => _entries[(int)index].Droppable;
 
     /// <summary>Called once for each committed batch, in order.</summary>

@@ -42,7 +42,7 @@ internal sealed class ProgressInvariants
         (seen.Durable, seen.Commit, seen.Truncations) = (durable, core.CommitIndex, core.Truncations);
     }
 
-    // A member that left never returns under its id, so a member seen in two steps of a term has stayed.
+    // Member ids are never reused, so a follower that is seen twice in a term was a member throughout, and its match index must not drop.
     private static void CheckMatches(NodeId id, Seen seen, RaftNode core)
     {
         ReadOnlySpan<Progress> followers = core.Followers;
@@ -73,7 +73,7 @@ internal sealed class ProgressInvariants
 
         public long Term { get; private set; }
 
-        /// <summary>Ordered by id; empty if it did not lead.</summary>
+        /// <summary>The match indexes of the followers, ordered by id; empty if the node was not the leader.</summary>
         public (NodeId Id, long Index)[] Matches { get; private set; } = [];
 
         public long MatchOf(NodeId id)

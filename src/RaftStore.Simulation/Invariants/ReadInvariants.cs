@@ -4,8 +4,8 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Checks from the messages alone when a leader may name an index for a linearizable read (thesis §6.4). A client would notice a mistake only if
-/// another leader's write happened at the same moment; this rule notices it at once.</summary>
+/// <summary>Checks, from the messages alone, that a leader returns a read index only when that is safe (thesis §6.4). A client would notice a mistake only if
+/// another leader wrote at the same moment; this check notices it at once.</summary>
 internal sealed class ReadInvariants
 {
     private readonly Dictionary<(NodeId From, long Id), Asked> _asked = [];
@@ -62,7 +62,7 @@ internal sealed class ReadInvariants
         {
             long round = _onResponse.GetValueOrDefault((response.From, response.Term, voter));
 
-            // A follower that asks for a read index still followed this leader when it asked.
+            // The follower that requested the read index counts as a confirmation, because it followed this leader when it sent the request.
             confirming += voter == response.From || voter == response.To || _rounds.GetValueOrDefault((response.From, response.Term, round)) > askedAt ? 1 : 0;
         }
 

@@ -5,13 +5,13 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Recovers one member's disk as if all others were lost. It works at the end of a run on a copy of the durable image, with the product's own code and
-/// in the same directory, and cuts the power at random operations.</summary>
+/// <summary>Tests recovery from quorum loss on one member's disk. At the end of a run, the product's own recovery runs in place on a copy of the durable image,
+/// while the power is cut at random operations.</summary>
 internal sealed class RecoveryInvariants(World world)
 {
     private const long RaiseBy = 1_000_000;
 
-    /// <summary>The approximate number of disk operations of a recovery. Cuts are drawn from a slightly larger range, so some recoveries meet none.</summary>
+    /// <summary>The approximate number of disk operations of a recovery. Power cuts are drawn from a slightly larger range, so some come too late.</summary>
     private const int MaxOperations = 80;
 
     private const int MaxCuts = 3;
@@ -21,7 +21,7 @@ internal sealed class RecoveryInvariants(World world)
     /// <summary>Recovers a machine that has converged and synced, so its disk has every acknowledged write and nothing else.</summary>
     public void AtEnd()
     {
-        // A recovery keeps entries that may not be committed, and they may change the state.
+        // Use only machines that have applied their whole log, because a recovery keeps uncommitted entries, which could change the state.
         SimulatedMachine[] up = [.. world.Machines.Where(machine => machine.Replica is { View: { } view } replica && !machine.IsDamaged
             && replica.Core.LastEntry.Index == view.AppliedIndex && replica.Core.DurableIndex == view.AppliedIndex)];
         if (up.Length == 0)
@@ -45,7 +45,7 @@ internal sealed class RecoveryInvariants(World world)
         world.Coverage.Hit("new cluster recovered");
     }
 
-    // The steps of "raftstore recover", repeated after each cut. False if the power was cut.
+    // Runs the steps of "raftstore recover"; the caller retries after each power cut. Returns false if the power was cut.
     private bool TryRecover(SimulatedMachine lost, SimulatedDisk disk, NewCluster plan, bool isCut)
     {
         disk.CutPowerAfter(isCut ? _random.Between(1, MaxOperations) : -1);
@@ -111,7 +111,7 @@ internal sealed class RecoveryInvariants(World world)
         Require.That(found == revision, $"{lost.Id} was recovered at revision {found}, not at {revision}");
     }
 
-    // The old contents are kept, in a normal data directory.
+    // Checks that the recovery archived the old data as a valid data directory.
     private static void CheckAside(SimulatedMachine lost, SimulatedDisk disk, NewCluster plan)
     {
         string aside;

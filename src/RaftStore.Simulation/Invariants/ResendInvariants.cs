@@ -8,7 +8,7 @@ namespace RaftStore.Simulation.Invariants;
 /// log does not reach back far enough.</summary>
 internal sealed class ResendInvariants(World world, ClusterInvariants invariants)
 {
-    /// <summary>Everything after a lost message is refused, and the refusal may come late: all messages sent until then are repeated too.</summary>
+    /// <summary>How long after a fault resends are allowed: a follower rejects all appends after a lost one, and its rejection may arrive late.</summary>
     private const long MaxRoundTripUs = 3_000_000;
 
     private readonly Dictionary<(NodeId From, NodeId To), SendHistory> _sendHistory = [];
@@ -31,7 +31,7 @@ internal sealed class ResendInvariants(World world, ClusterInvariants invariants
         }
     }
 
-    // Entries that the log on disk still holds must be sent from there. A snapshot takes so long that the next one may be due when it arrives.
+    // A leader must not send a snapshot if its log on disk has the entries. A snapshot transfer is so slow that the follower may then need another.
     private void CheckNeeded(InstallSnapshot chunk)
     {
         if (world.Machine(chunk.To)?.Replica is { Status.Divergence: null } follower
@@ -39,7 +39,7 @@ internal sealed class ResendInvariants(World world, ClusterInvariants invariants
         {
             long baseIndex = leader.LogFetchWorker.LogBaseIndex;
 
-            // A chunk that has arrived is repeated until its sender knows.
+            // The leader may repeat a chunk of an installed snapshot until the follower's response arrives.
             bool hasArrived = follower.Core.CommitIndex >= chunk.Snapshot.LastIncluded.Index;
             Require.That(
                 follower.Core.CommitIndex < baseIndex || hasArrived,

@@ -6,8 +6,8 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Restores a backup into an empty directory, with a power cut at a random operation. It must leave the whole state, or a directory that no start
-/// accepts as a node's.</summary>
+/// <summary>Restores a backup into an empty directory, with a power cut at a random operation. The restore must leave either the whole state or a directory
+/// that a starting node does not accept as its data.</summary>
 internal static class RestoreInvariants
 {
     private const long RaiseBy = 1_000_000;
@@ -35,7 +35,7 @@ internal static class RestoreInvariants
         }
     }
 
-    /// <summary>Checks what a power cut left of a restore to that revision.</summary>
+    /// <summary>Checks the data directory after a power cut interrupted a restore to the given revision.</summary>
     public static void CheckUnfinished(SimulatedDisk disk, long revision)
     {
         try
@@ -45,7 +45,7 @@ internal static class RestoreInvariants
         }
         catch (DataDirectoryException)
         {
-            // Refused, as it should be.
+            // The incomplete directory was refused, which is correct.
         }
     }
 
@@ -60,7 +60,7 @@ internal static class RestoreInvariants
 
         if (identity.State == BootstrapPhase.Forming)
         {
-            // The node finishes this by itself when it starts, since all initial members are here.
+            // A starting node would complete the bootstrap by itself, because it is the only initial member.
             directory.WriteIdentity(identity with { State = BootstrapPhase.Formed });
         }
 

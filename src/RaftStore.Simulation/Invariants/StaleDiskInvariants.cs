@@ -7,9 +7,9 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Checks a node whose disk was restored from an older copy. It must stop, before it has sent anything, at the first heartbeat which shows that the
-/// leader remembers acknowledgements for entries that the copy lacks. If it does not know that leader, it must first have been without one for a long time.
-/// The check starts such nodes outside the run, on copies of disks in use, and gives them the heartbeats that the original machines receive.</summary>
+/// <summary>Checks a node whose disk was restored from an older copy. If a heartbeat shows that the node once acknowledged entries that the copy lacks, the
+/// node must stop before it sends anything. If the node does not know the leader, it stops only after a long time without a leader. The check starts these
+/// nodes outside the run, on copies of live disks, and gives them the heartbeats that the original machines receive.</summary>
 internal sealed class StaleDiskInvariants(World world)
 {
     private const int CopiesOneIn = 200;
@@ -47,7 +47,7 @@ internal sealed class StaleDiskInvariants(World world)
         }
     }
 
-    // If the copy knows only one voter, that node needs nobody else to continue.
+    // Keeps a copy of the disk, unless the copy makes the node the sole voter: a sole voter continues without any heartbeat.
     private void Keep(SimulatedMachine machine)
     {
         SimulatedDisk copy = machine.Disk.CopyAsSeen();
@@ -108,7 +108,7 @@ internal sealed class StaleDiskInvariants(World world)
 
         public bool Send(NodeId to, PeerChannel channel, PeerFrame frame)
         {
-            // It may report its state at an entry, which is also true for the older copy.
+            // State hash frames are not counted, because the hash at an applied entry is correct even on an older copy of the disk.
             FramesSent += frame.Head.Span[12] == (byte)FrameKind.StateHash ? 0 : 1;
             return false;
         }
@@ -116,7 +116,7 @@ internal sealed class StaleDiskInvariants(World world)
         /// <inheritdoc/>
         public void Follow(Configuration configuration)
         {
-            // It reaches nobody.
+            // A shadow node connects to no peers.
         }
 
         public void Dispose()

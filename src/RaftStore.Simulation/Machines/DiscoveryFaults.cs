@@ -9,7 +9,7 @@ public sealed record DiscoveryFaults
     /// <summary>One run in this many is bootstrapped by discovery.</summary>
     private const int OneIn = 3;
 
-    /// <summary>Machines beyond the expected number. Any machine may become an initial member, and the ones left out join.</summary>
+    /// <summary>Machines beyond the expected number. Any machine may become an initial member, and the remaining machines join.</summary>
     public int Spares { get; init; }
 
     /// <summary>How long after the first machine another one may start, in milliseconds.</summary>
@@ -30,14 +30,14 @@ public sealed record DiscoveryFaults
     /// <summary>How late a DNS response may come, in milliseconds.</summary>
     public int MaxNameLateMs { get; init; }
 
-    /// <summary>Mean time between network cuts between machines, in milliseconds; 0 for none. Like the next two kinds of fault, some extra ones are timed to
-    /// hit a machine while it is bootstrapping.</summary>
+    /// <summary>Mean time between network cuts between machines, in milliseconds; 0 for none. Additional cuts, crashes and disk losses are timed to hit a
+    /// machine while it is bootstrapping.</summary>
     public int CutEveryMs { get; init; }
 
     /// <summary>Mean time between crashes of machines without a cluster, in milliseconds; 0 for none.</summary>
     public int CrashEveryMs { get; init; }
 
-    /// <summary>Mean time between disk losses of such machines, in milliseconds; 0 for none.</summary>
+    /// <summary>Mean time between disk losses of machines without a cluster, in milliseconds; 0 for none.</summary>
     public int WipeEveryMs { get; init; }
 
     /// <summary>Maximum duration of these faults, in milliseconds. After that, a cluster must form.</summary>

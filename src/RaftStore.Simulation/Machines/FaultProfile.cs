@@ -31,8 +31,8 @@ public sealed record FaultProfile
     /// <summary>Mean time between periods with little or no free disk space, in milliseconds; 0 for none.</summary>
     public int DiskFullEveryMs { get; init; }
 
-    /// <summary>Mean time between faults that damage data already on a disk, in milliseconds; 0 for none. The machine may be lost by it. Only in runs that do
-    /// not tamper with a machine's state.</summary>
+    /// <summary>Mean time between faults that damage data already on a disk, in milliseconds; 0 for none. The damage may make the machine unusable. Used only
+    /// in runs that do not tamper with a machine's state.</summary>
     public int DamageEveryMs { get; init; }
 
     /// <summary>How many log writes in a thousand hang, for up to three seconds.</summary>
@@ -47,7 +47,7 @@ public sealed record FaultProfile
     /// <summary>How far a machine's clock may run fast or slow, in per cent.</summary>
     public required int MaxDriftPercent { get; init; }
 
-    /// <summary>Bytes of log after which a snapshot is due; small, so that runs have some.</summary>
+    /// <summary>Bytes of log after which a snapshot is due; small, so that short runs take snapshots too.</summary>
     public required long SnapshotLogBytes { get; init; }
 
     /// <summary>Bytes of log kept for members that are behind, even if a snapshot covers them.</summary>
@@ -65,7 +65,7 @@ public sealed record FaultProfile
     /// <summary>Whether one machine is made to believe that its state is wrong. Only if the membership is fixed and enough other machines may lead.</summary>
     public required bool FalsifiesHashes { get; init; }
 
-    /// <summary>Whether the state of one machine is corrupted. Conditions as for <see cref="FalsifiesHashes"/>, and never in the same run.</summary>
+    /// <summary>Whether one machine's state is corrupted. It has the same preconditions as <see cref="FalsifiesHashes"/>; no run has both faults.</summary>
     public required bool CorruptsState { get; init; }
 
     /// <summary>Operations that all clients together start per virtual second; 0 if each client waits a random time after its last response.</summary>

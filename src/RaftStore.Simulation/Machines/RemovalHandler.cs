@@ -23,7 +23,7 @@ internal sealed class RemovalHandler
         _random = new RandomStream(world.Seed, $"departure {machine.Number}");
     }
 
-    /// <summary>Called when the process has ended; the next one knows nothing yet.</summary>
+    /// <summary>Called when the process has ended. The next process must learn of the removal again.</summary>
     public void Reset() => _isBegun = false;
 
     /// <summary>Called when the process knows that it was removed. It stops a little later.</summary>
@@ -37,8 +37,8 @@ internal sealed class RemovalHandler
         }
     }
 
-    /// <summary>Called when a tick has passed. From time to time a connection is replaced, and a member that knows of the caller's removal refuses the
-    /// handshake.</summary>
+    /// <summary>Called on each tick. Occasionally simulates a new connection to a peer, which refuses the handshake if it knows that this member was
+    /// removed.</summary>
     public void Dial()
     {
         if (_random.OneIn(DialOneInTicks) && !_machine.IsPaused && _world.DrawRunning(_random) is { IsPaused: false } peer

@@ -11,7 +11,7 @@ internal sealed class SimulatedMachine : IPeerTransport
 {
     public const string DataPath = "/data";
 
-    /// <summary>Small segments, so that runs have many.</summary>
+    /// <summary>The log uses small segments, so that a run creates many of them.</summary>
     public static readonly WalOptions Wal = new() { SegmentBytes = 128 << 10, MaxRecycledSegments = 1 };
 
     private const long MaxLoopDelayUs = 150;
@@ -60,30 +60,30 @@ internal sealed class SimulatedMachine : IPeerTransport
 
     public string Address { get; }
 
-    /// <summary>The member that this machine is; none until it joins.</summary>
+    /// <summary>The machine's member id; none until the machine joins.</summary>
     public NodeId Id { get; private set; }
 
-    /// <summary>True once its disk is lost: it never comes back as the same member.</summary>
+    /// <summary>True once the machine's disk is lost. The machine never returns as the same member.</summary>
     public bool IsWiped { get; private set; }
 
-    /// <summary>True once it knows that it was removed: it stays down.</summary>
+    /// <summary>True once the machine has learned that it was removed. It never starts again.</summary>
     public bool HasLeft { get; private set; }
 
     /// <summary>True if the machine stays off after the healing.</summary>
     public bool IsOffForGood { get; private set; }
 
-    /// <summary>True once its disk was damaged: any start may refuse it.</summary>
+    /// <summary>True once the machine's disk was damaged. From then on, the node may refuse to start.</summary>
     public bool IsDamaged { get; set; }
 
     /// <summary>True if the machine is running or may be started.</summary>
     public bool MayRun => !Id.IsNone && !IsWiped && !HasLeft && !IsOffForGood;
 
-    /// <summary>The identity of its first start; null until it joins.</summary>
+    /// <summary>The identity with which the machine first started; null until the machine joins.</summary>
     public NodeIdentity? Identity { get; private set; }
 
     public SimulatedDisk Disk { get; }
 
-    /// <summary>How long its event loop is busy applying entries.</summary>
+    /// <summary>How long the machine's event loop is busy applying entries.</summary>
     public ApplyDelay ApplyDelay { get; }
 
     /// <summary>The process, or null while the machine is down.</summary>
@@ -91,7 +91,7 @@ internal sealed class SimulatedMachine : IPeerTransport
 
     public bool IsUp => Replica is not null;
 
-    /// <summary>The directory of its snapshots, while it is running.</summary>
+    /// <summary>The machine's snapshot directory; valid only while the machine is running.</summary>
     public string SnapshotPath => _directory!.SnapshotPath;
 
     public bool IsPaused { get; private set; }
@@ -109,21 +109,21 @@ internal sealed class SimulatedMachine : IPeerTransport
         AssumeIdentity(identity);
     }
 
-    /// <summary>Its disk now has this identity, and the machine is the member that the identity names.</summary>
+    /// <summary>Gives the machine an identity, and with it a member id.</summary>
     public void AssumeIdentity(NodeIdentity identity)
     {
         Identity = identity;
         Id = identity.Node;
     }
 
-    /// <summary>Records that the machine's disk is lost, and with it a member that never ran.</summary>
+    /// <summary>Records that the machine lost its disk before it ever ran as the given member.</summary>
     public void MarkLost(NodeId id)
     {
         Id = id;
         IsWiped = true;
     }
 
-    /// <summary>The number with which this machine's disk claims an id; see <see cref="DataDirectory.GetOrCreateInstance"/>.</summary>
+    /// <summary>The instance id of this machine's data directory; see <see cref="DataDirectory.GetOrCreateInstance"/>.</summary>
     public ulong GetOrCreateInstance(Func<ulong> draw)
     {
         using DataDirectory directory = DataDirectory.Open(Disk, DataPath);
@@ -187,7 +187,7 @@ internal sealed class SimulatedMachine : IPeerTransport
         }
     }
 
-    /// <summary>Called when it was removed and has stopped: it does not start again.</summary>
+    /// <summary>Called when the machine has stopped after its removal from the cluster. It never starts again.</summary>
     public void Leave()
     {
         HasLeft = true;
@@ -244,7 +244,7 @@ internal sealed class SimulatedMachine : IPeerTransport
         Schedule(Math.Max(delayUs, ApplyDelay.LeftUs), _runLoop);
     }
 
-    /// <summary>Schedules a loop iteration for when its thread wakes up, or has finished its other work.</summary>
+    /// <summary>Schedules a loop iteration for when the event loop's thread wakes up, or has finished its other work.</summary>
     public void ScheduleLoopSoon()
     {
         long delayUs = _random.Between(1, MaxLoopDelayUs);
@@ -317,7 +317,7 @@ internal sealed class SimulatedMachine : IPeerTransport
         }
     }
 
-    /// <summary>Schedules an action in this incarnation of the process, which does not run while the process is paused.</summary>
+    /// <summary>Schedules an action in this incarnation of the process. The action is delayed while the process is paused.</summary>
     public void Schedule(long delayUs, Action happen)
     {
         int incarnation = Incarnation;

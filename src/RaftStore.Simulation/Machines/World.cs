@@ -58,7 +58,7 @@ internal abstract class World
 
     public static string AddressOf(int number) => string.Create(CultureInfo.InvariantCulture, $"machine-{number}:1");
 
-    /// <summary>The machine that is that member; null if there never was one.</summary>
+    /// <summary>The machine with the given member id; null if no machine ever had that id.</summary>
     public SimulatedMachine? Machine(NodeId id) => _byId.GetValueOrDefault(id);
 
     /// <summary>A running machine; null if there is none.</summary>
@@ -69,8 +69,8 @@ internal abstract class World
     }
 
     /// <summary>Adds a machine with an empty disk, which belongs to no cluster yet.</summary>
-    /// <param name="name">Its name; null for an unused one.</param>
-    /// <param name="address">Where peers reach it; null for a new address.</param>
+    /// <param name="name">The machine's name; null for a new name.</param>
+    /// <param name="address">Where peers reach the machine; null for a new address.</param>
     public SimulatedMachine AddMachine(string? name = null, string? address = null)
     {
         SimulatedMachine machine = new(this, _machines.Count + 1, name, address);
@@ -87,7 +87,7 @@ internal abstract class World
         machine.Start();
     }
 
-    /// <summary>The cluster exists from now on.</summary>
+    /// <summary>Records that the cluster has bootstrapped, with its id and initial members.</summary>
     public void Found(Configuration initialMembers, ClusterId cluster)
     {
         InitialMembers = initialMembers;
@@ -95,7 +95,7 @@ internal abstract class World
         OnBootstrapped();
     }
 
-    /// <summary>From now on this machine is the initial member that its own disk names.</summary>
+    /// <summary>Starts a machine as the initial member that the identity names.</summary>
     public void AddInitialMember(SimulatedMachine machine, NodeIdentity identity)
     {
         machine.AssumeIdentity(identity);
@@ -110,10 +110,10 @@ internal abstract class World
         Register(id, machine);
     }
 
-    /// <summary>Starts a process under the faults of its disk; false if they prevented it.</summary>
+    /// <summary>Starts a process while disk faults are injected. Returns false if a fault prevented the start.</summary>
     public abstract bool TryBoot(SimulatedMachine machine, Action boot);
 
-    /// <summary>Runs a step of a process under the faults of its disk; false if that ended the process.</summary>
+    /// <summary>Runs a step of a process while disk faults are injected. Returns false if a fault ended the process.</summary>
     public abstract bool TryRun(SimulatedMachine machine, Action work);
 
     /// <summary>Runs one iteration of a machine's event loop; false if that ended the process.</summary>

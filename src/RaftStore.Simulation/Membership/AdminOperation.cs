@@ -2,7 +2,7 @@ using RaftStore.Simulation.Machines;
 
 namespace RaftStore.Simulation.Membership;
 
-/// <summary>A request to change the members or the leader, on its way through the node that was asked.</summary>
+/// <summary>A pending request to a node to change the membership or transfer leadership.</summary>
 internal sealed class AdminOperation
 {
     private readonly SimulatedMachine _machine;
@@ -33,7 +33,7 @@ internal sealed class AdminOperation
     public static AdminOperation Repair(SimulatedMachine machine, NodeId member, bool trusts, long timeoutMs, Action<AdminOutcome> ended)
         => new(machine, changesVoters: false, machine.Replica!.RepairAsync(member, trusts, machine.NowMs + timeoutMs), ended);
 
-    /// <summary>Whether that machine has answered.</summary>
+    /// <summary>Checks whether the given machine has responded to this operation.</summary>
     /// <returns>True if the operation is over and its caller has been told.</returns>
     public bool Poll(SimulatedMachine machine)
     {
@@ -47,7 +47,7 @@ internal sealed class AdminOperation
     }
 
     /// <summary>Called when the machine has stopped, so that no response will come.</summary>
-    /// <returns>True if it was the machine that was asked.</returns>
+    /// <returns>True if this operation was waiting for the stopped machine.</returns>
     public bool MachineEnded(SimulatedMachine machine)
     {
         if (machine != _machine)

@@ -4,8 +4,8 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Membership;
 
-/// <summary>Decides what may be lost permanently. Every configuration that may be in force, or may come into force by itself, must keep a majority of its
-/// voters, and of both sets if it is joint. So a cluster that still gets stuck has a bug, not bad luck.</summary>
+/// <summary>Decides which machines may be lost permanently. Every configuration that may be in force, or may come into force by itself, must keep a majority of
+/// its voters, and of both sets if it is joint. So a cluster that still gets stuck has a bug, not bad luck.</summary>
 internal sealed class FaultBudget
 {
     private readonly World _world;
@@ -28,7 +28,7 @@ internal sealed class FaultBudget
             .All(voters => HasMajority(voters, id => _world.Machine(id) is { MayRun: true, IsDamaged: false } machine && !machines.Contains(machine)));
     }
 
-    /// <summary>True if the voters that remain without that member, on machines that are not lost, are enough to continue.</summary>
+    /// <summary>True if the cluster keeps a quorum of working voters after the given member is removed.</summary>
     public bool CanRemove(NodeId member)
     {
         foreach (Configuration configuration in PossibleConfigurations())
@@ -49,7 +49,7 @@ internal sealed class FaultBudget
         List<SimulatedMachine> broken = [];
         if (_random.OneIn(2) || _membership.IsChangingVoters || _world.Profile.FalsifiesHashes || _world.Profile.CorruptsState)
         {
-            // Break nothing more: a pending request may need any of these machines, and those that may not lead cannot replace the others.
+            // Break no machines: a pending membership change may need any of them, and a quarantined machine cannot take over as leader.
             return broken;
         }
 
@@ -67,7 +67,7 @@ internal sealed class FaultBudget
         return broken;
     }
 
-    /// <summary>The last committed configuration, and the ones that newer logs hold instead. One of these is in force if a leader can be elected.</summary>
+    /// <summary>The last committed configuration, and every newer one in a machine's log. Any elected leader uses one of these configurations.</summary>
     private IEnumerable<Configuration> PossibleConfigurations()
     {
         (long index, Configuration committed) = _invariants.CommittedConfiguration;
@@ -81,7 +81,7 @@ internal sealed class FaultBudget
         }
     }
 
-    // A leader promotes learners by itself, and notices silent ones only after a while, so any learner may already be a voter.
+    // A leader promotes learners automatically, and is slow to notice that a learner is down, so any learner may already be a voter.
     private IEnumerable<IReadOnlyCollection<NodeId>> PossibleVoters()
     {
         foreach (Configuration configuration in PossibleConfigurations())

@@ -11,7 +11,7 @@ internal sealed class JoiningNode
     private const long MaxAskEveryUs = 800_000;
     private const long TimeoutMs = 4_000;
 
-    /// <summary>Once in this many successes, the machine loses power before it hears of it, and asks again later.</summary>
+    /// <summary>In one of this many successful joins, the machine loses power before it gets the response, and retries later.</summary>
     private const int ForgetOneIn = 4;
 
     private readonly World _world;
@@ -39,7 +39,7 @@ internal sealed class JoiningNode
     /// <summary>True once the machine is a member.</summary>
     public bool IsDone { get; private set; }
 
-    /// <summary>Asks from time to time.</summary>
+    /// <summary>Schedules the next join request after a random delay.</summary>
     public void Begin() => _world.Events.After(_random.Between(1, MaxAskEveryUs), Ask);
 
     private void Ask()
@@ -75,7 +75,7 @@ internal sealed class JoiningNode
         {
             case AdminResult.NameOrAddressTaken when IsLost(outcome.Member):
             case AdminResult.ClaimedByAnother when IsLost(outcome.Member) || _world.Machine(outcome.Member) is null:
-                // The cluster has a member of this name whose disk is gone, or which a lost machine had added: an operator removes it.
+                // The name belongs to a member whose disk is gone, or that a lost machine had added. An operator removes or replaces that member.
                 _world.Coverage.Hit("wiped node refused");
                 _replaces = outcome.Result == AdminResult.NameOrAddressTaken ? outcome.Member : NodeId.None;
                 _membership.RemoveLostMember(outcome.Member, isLearner: outcome.Result == AdminResult.ClaimedByAnother);

@@ -11,8 +11,8 @@ internal sealed class MembershipWorkload
 {
     private const int Operators = 2;
 
-    /// <summary>How long a request may still take effect after its operator stopped hearing of it, in microseconds. This is longer than a frame can be held
-    /// back, and longer than a paused leader with the request in its queue stays in office.</summary>
+    /// <summary>How long a request may still take effect after the operator stopped waiting for it, in microseconds. This is longer than a frame can be held
+    /// back, and longer than a paused leader with the request in its queue remains leader.</summary>
     private const long LingerUs = 3_000_000;
 
     private readonly World _world;
@@ -44,7 +44,7 @@ internal sealed class MembershipWorkload
     /// <summary>True while a request may still remove or add voters.</summary>
     public bool IsChangingVoters => _world.Events.NowUs < _votersQuietFromUs || _operations.Any(operation => operation.ChangesVoters);
 
-    /// <summary>True while a leader may not have noticed a lost disk: nobody removes voters then.</summary>
+    /// <summary>True while a leader may not have noticed a lost disk. No voters are removed during this time.</summary>
     public bool IsDiskLossRecent => _world.Events.NowUs < _wipedUs + LingerUs;
 
     /// <summary>True if nothing is pending.</summary>
@@ -62,7 +62,7 @@ internal sealed class MembershipWorkload
     /// <summary>Records that an admin operation has started.</summary>
     public void Run(AdminOperation operation) => _operations.Add(operation);
 
-    /// <summary>A machine with an empty disk asks to join, through one machine at a time: the drawn ones, or any that is running.</summary>
+    /// <summary>Makes a machine with an empty disk join. Each request goes to a machine that the callback draws, by default any running one.</summary>
     public void Join(SimulatedMachine machine, bool autoPromote, NodeId replaces, Func<RandomStream, SimulatedMachine?>? drawAsked = null)
     {
         JoiningNode joiner = new(_world, this, _invariants, machine, autoPromote, replaces, drawAsked ?? _world.DrawRunning);
@@ -70,7 +70,7 @@ internal sealed class MembershipWorkload
         joiner.Begin();
     }
 
-    /// <summary>That member's machine has lost its disk. A learner must be removed; a voter is replaced by the machine that comes next.</summary>
+    /// <summary>Handles a member that has lost its disk. A learner is removed here; a voter is replaced by the next join request.</summary>
     public void RemoveLostMember(NodeId member, bool isLearner)
     {
         if (isLearner && _world.DrawRunning(_random) is { } asked)
@@ -151,7 +151,7 @@ internal sealed class MembershipWorkload
         _world.Events.After(_random.Between(50_000, 2_000_000), () => Return(victim));
     }
 
-    /// <summary>A disk is lost, or may be: nobody removes voters for a while.</summary>
+    /// <summary>Records that a disk is lost or may be lost, so that no voters are removed for a while.</summary>
     public void NoteDiskLoss() => _wipedUs = _world.Events.NowUs;
 
     // The machine comes back under its old name as if nothing had happened: as an initial member if it was one, and later with --join.

@@ -25,7 +25,7 @@ internal sealed class Operator
         _random = new RandomStream(world.Seed, $"operator {number}");
     }
 
-    /// <summary>Waits, and then does something.</summary>
+    /// <summary>Schedules the operator's next admin operation after a random delay.</summary>
     public void Begin() => _world.Events.After(_random.Between(1, 2000L * _world.Profile.MembershipEveryMs), () =>
     {
         if (_world.IsHealed)
@@ -60,7 +60,7 @@ internal sealed class Operator
         return false;
     }
 
-    // A member that nobody ever starts: it must never become a voter.
+    // Adds a member that is never started. That member must never become a voter.
     private bool TryAddAbsentMember(SimulatedMachine asked, Configuration members)
     {
         string name = $"nobody-{_random.NextBits():x}";
@@ -70,7 +70,7 @@ internal sealed class Operator
 
     private bool TryPromote(SimulatedMachine asked, Configuration members)
     {
-        // A promotion succeeds only if enough voters answer. After one is lost, a leader may still count it for a while.
+        // A promotion is safe only if enough voters respond, but a leader may still count a voter for a while after its disk is lost.
         return !members.Learners.IsEmpty && !_membership.IsDiskLossRecent
             && Change(asked, new PromoteLearner(members.Learners[_random.Below(members.Learners.Length)].Id));
     }

@@ -7,7 +7,7 @@ internal sealed class ModelKeys
 {
     private readonly SortedDictionary<string, KvItem> _live = new(StringComparer.Ordinal);
 
-    // By revision. An empty store is at 1.
+    // Indexed by revision. An empty store is at revision 1.
     private readonly List<(long TimeMs, List<WatchedChange> Changes)> _revisions = [(0, []), (0, [])];
     private bool _hasRevision;
 
@@ -19,7 +19,7 @@ internal sealed class ModelKeys
     /// <summary>The rules in force. Before version 3, the changes of a revision are ordered by key.</summary>
     public RulesVersion Rules { get; set; } = RulesVersion.V1;
 
-    /// <summary>In the order of their keys.</summary>
+    /// <summary>The items that currently exist, ordered by key.</summary>
     public IReadOnlyCollection<KvItem> Live => _live.Values;
 
     /// <summary>The cluster time of a revision, and its changes in the order in which watches report them.</summary>

@@ -9,11 +9,11 @@ namespace RaftStore.Simulation.Model;
 internal readonly record struct ModelResult(KvStatus Status, long Revision, long Version, long Lease);
 
 /// <summary>A lease of the model.</summary>
-/// <param name="SettledUpTo">If it serves as a session: its keys up to this sequence number are refused.</param>
+/// <param name="SettledUpTo">If the lease is a session: writes with sequence numbers up to this one are refused.</param>
 internal sealed record ModelLease(long Id, long TtlMs, long EndMs, bool IsSingleKey, long SettledUpTo = 0);
 
-/// <summary>A naive store with transactions, leases, sessions and one lock. It shares only the decoders with the real one. It knows the commands that the
-/// workload sends, and no limits: a run reaches none.</summary>
+/// <summary>A naive store with transactions, leases, sessions and one lock. It shares only the decoders with the real store. It supports only the commands that
+/// the workload sends, and enforces no limits, because no run reaches them.</summary>
 internal sealed class ModelStore(Coverage coverage)
 {
     /// <summary>The only lock.</summary>
@@ -27,7 +27,7 @@ internal sealed class ModelStore(Coverage coverage)
 
     public Dictionary<long, ModelLease> Leases { get; } = [];
 
-    /// <summary>The lock's queue. The first claim holds it, and only that one has a token.</summary>
+    /// <summary>The lock's queue. The first claim holds the lock, and is the only claim with a token.</summary>
     public List<(long Lease, long Token)> Claims { get; } = [];
 
     public ModelResult Apply(long index, long timeMs, ReadOnlySpan<byte> command)
@@ -190,7 +190,7 @@ internal sealed class ModelStore(Coverage coverage)
         return Answer(version: Claims[^1].Token, lease: Claims[^1].Lease);
     }
 
-    // A run is too short for a result to be forgotten because of its age.
+    // The model never expires remembered results, because a run is shorter than their lifetime.
     private ModelResult Once(IdempotentCommand once)
     {
         bool isOpen = SessionKey.Parse(once.Key) is not { } key || UseSession(key, once.Acknowledged);
@@ -202,7 +202,7 @@ internal sealed class ModelStore(Coverage coverage)
         return _remembered.GetValueOrDefault(once.Key, Answer(KvStatus.SessionExpired));
     }
 
-    /// <returns>False if the session has ended, or has settled that key.</returns>
+    /// <returns>False if the session has ended, or its client has already acknowledged this sequence number.</returns>
     private bool UseSession(SessionKey key, long acknowledged)
     {
         if (!Leases.TryGetValue(key.Session, out ModelLease? session))

@@ -6,7 +6,7 @@ namespace RaftStore.Simulation.Model;
 /// <summary>The kinds of requests.</summary>
 internal enum RequestKind
 {
-    /// <summary>Writes one key, or deletes all of them.</summary>
+    /// <summary>Writes one key, or deletes all keys.</summary>
     Write,
 
     /// <summary>Reads the newest value.</summary>
@@ -15,7 +15,7 @@ internal enum RequestKind
     /// <summary>Reads the node's current state, at the client's minimum revision or later.</summary>
     ReadAtLeast,
 
-    /// <summary>Reads the past, at one revision.</summary>
+    /// <summary>Reads a key at a past revision.</summary>
     ReadPast,
 
     /// <summary>Compacts; involves no key.</summary>
@@ -24,7 +24,7 @@ internal enum RequestKind
     /// <summary>Changes a setting; involves no key.</summary>
     ChangeSettings,
 
-    /// <summary>Something that <see cref="Coordination"/> checks; involves no key of the others.</summary>
+    /// <summary>A request that <see cref="Coordination"/> checks. It touches no key that the other kinds of requests use.</summary>
     Coordinate,
 }
 
@@ -50,7 +50,7 @@ internal sealed record SimulatedRequest(RequestKind Kind, string? Key, string? V
 
     public static SimulatedRequest DeleteAll() => new(RequestKind.Write, null, null, DeleteRangeCommand.Encode(KeyRange.Prefix("key"u8.ToArray())));
 
-    /// <summary>How long history is kept: as briefly as possible, for a few revisions, or for the default time.</summary>
+    /// <summary>Creates a request that sets how long history is kept, by age and by number of revisions.</summary>
     public static SimulatedRequest KeepHistory(long ageMs, long revisions) => new(RequestKind.ChangeSettings, null, null, SettingsCommand.Encode(
     [
         new KvSettingChange(KvSetting.Find("historyAge")!, ageMs),

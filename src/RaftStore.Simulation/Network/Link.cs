@@ -5,7 +5,7 @@ internal sealed class Link
 {
     private const int Channels = 3;
 
-    /// <summary>The number of partitions that block it.</summary>
+    /// <summary>The number of partitions that block this link.</summary>
     public int Partitions { get; set; }
 
     /// <summary>True while the sender uses connections that the receiver no longer has: everything it sends vanishes.</summary>
@@ -14,7 +14,7 @@ internal sealed class Link
     /// <summary>The capacity of each connection in bytes per second; 0 for no limit.</summary>
     public long BytesPerSecond { get; set; }
 
-    /// <summary>When a frame was last lost, refused, overtaken or repeated, or the connections were replaced; -1 before that.</summary>
+    /// <summary>When a frame was last lost, refused, overtaken or repeated, or the connections were replaced; -1 if never.</summary>
     public long LastFaultUs { get; set; } = -1;
 
     /// <summary>The connections by channel.</summary>
@@ -35,13 +35,13 @@ internal sealed class Link
     /// <summary>Carries the frames of one channel, in order.</summary>
     internal sealed class Connection
     {
-        /// <summary>When the last frame sent on it arrives.</summary>
+        /// <summary>When the last frame sent on this connection arrives.</summary>
         public long LastArrivalUs { get; set; }
 
-        /// <summary>When the last frame has left the sender, if the link is narrow.</summary>
+        /// <summary>When the last frame has left the sender, if the link's bandwidth is limited.</summary>
         public long FreeAtUs { get; set; }
 
-        /// <summary>Until when frames of older connections are in flight.</summary>
+        /// <summary>The time until which frames of replaced connections may still arrive.</summary>
         public long OlderArriveUntilUs { get; set; }
     }
 }

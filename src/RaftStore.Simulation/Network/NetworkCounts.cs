@@ -12,18 +12,18 @@ public sealed class NetworkCounts
     /// <summary>Frames that arrived twice.</summary>
     public long Replayed { get; internal set; }
 
-    /// <summary>Frames stopped by a cut.</summary>
+    /// <summary>Frames that a partition blocked.</summary>
     public long Cut { get; internal set; }
 
     /// <summary>Frames that vanished in a half-open connection.</summary>
     public long Vanished { get; internal set; }
 
-    /// <summary>Frames that waited for a narrow link.</summary>
+    /// <summary>Frames that were queued because the link's bandwidth was limited.</summary>
     public long Queued { get; internal set; }
 
-    /// <summary>Frames refused because the queue before a narrow link was full.</summary>
+    /// <summary>Frames refused because the queue of a link with limited bandwidth was full.</summary>
     public long Refused { get; internal set; }
 
-    /// <summary>Frames of a new connection that arrived before one of the previous connection.</summary>
+    /// <summary>Frames of a new connection that arrived before a frame of the previous connection.</summary>
     public long Overtook { get; internal set; }
 }

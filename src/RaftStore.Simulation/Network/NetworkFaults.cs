@@ -1,6 +1,6 @@
 namespace RaftStore.Simulation.Network;
 
-/// <summary>How unreliable the network is, drawn once per run. Parts per thousand are of frames.</summary>
+/// <summary>How unreliable the network is, drawn once per run. The rates are per thousand frames.</summary>
 /// <param name="LossPerMille">Frames that never arrive.</param>
 /// <param name="ReplayPerMille">Frames that arrive a second time, later.</param>
 /// <param name="MaxDelayUs">The longest normal delay, in microseconds.</param>

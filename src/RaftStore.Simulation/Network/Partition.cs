@@ -3,7 +3,7 @@ namespace RaftStore.Simulation.Network;
 /// <summary>Directions that are blocked while this partition exists. Several partitions may block the same direction.</summary>
 public sealed class Partition(IReadOnlyList<(NodeId From, NodeId To)> directions)
 {
-    /// <summary>The blocked directions; one may occur twice.</summary>
+    /// <summary>The blocked directions; the list may contain duplicates.</summary>
     public IReadOnlyList<(NodeId From, NodeId To)> Directions => directions;
 
     /// <summary>True while the partition exists.</summary>

@@ -29,7 +29,7 @@ public sealed class SimulatedNetwork
     /// <summary>How unreliable the network is now.</summary>
     public NetworkFaults Faults { get; set; } = NetworkFaults.None;
 
-    /// <summary>Called with each frame as it is sent, before its fate is drawn.</summary>
+    /// <summary>Called with each frame as it is sent, before the network decides whether to drop or delay it.</summary>
     public Action<NodeId, NodeId, PeerChannel, byte[]>? Sent { get; set; }
 
     /// <summary>What happened to the frames.</summary>
@@ -66,7 +66,7 @@ public sealed class SimulatedNetwork
     /// <summary>Replaces the connections of a direction. Frames of the old ones may still be in flight, and may be overtaken.</summary>
     public void Reconnect(NodeId from, NodeId to) => MakeAnew(LinkOf(from, to));
 
-    /// <summary>A process has started: machines that were connected to the previous one reconnect.</summary>
+    /// <summary>Called when a process has restarted. The machines that were connected to the previous process reconnect.</summary>
     public void Restarted(NodeId id)
     {
         // The order does not matter, since each link changes independently.
@@ -94,14 +94,14 @@ public sealed class SimulatedNetwork
         }
     }
 
-    /// <summary>True if that direction is cut.</summary>
+    /// <summary>True if a partition blocks the given direction.</summary>
     public bool IsCut(NodeId from, NodeId to) => LinkOf(from, to).Partitions > 0;
 
-    /// <summary>The last time when a frame in that direction may have been lost, repeated or out of order; -1 if never.</summary>
+    /// <summary>The last time when a frame in the given direction may have been lost, repeated or out of order; -1 if never.</summary>
     public long LastFaultUs(NodeId from, NodeId to) => LinkOf(from, to).LastFaultUs;
 
     /// <summary>Sends a copy of a frame.</summary>
-    /// <returns>False if it was refused because the queue before a narrow link is full.</returns>
+    /// <returns>False if the frame was refused because the link's bandwidth is limited and its queue is full.</returns>
     public bool Send(NodeId from, NodeId to, PeerChannel channel, PeerFrame frame)
     {
         Link link = LinkOf(from, to);
@@ -167,7 +167,7 @@ public sealed class SimulatedNetwork
         return bytes;
     }
 
-    // How long it takes until the frame has left the sender.
+    // Computes how long the frame takes to leave the sender. Returns false if the link's queue is full.
     private bool TryLeave(Link link, Link.Connection connection, int lengthBytes, out long waitUs)
     {
         waitUs = 0;

@@ -30,7 +30,7 @@ public sealed class EventHeap
     /// <summary>The number of scheduled events.</summary>
     public int Count { get; private set; }
 
-    /// <summary>Schedules an event; one in the past happens now.</summary>
+    /// <summary>Schedules an event. If the time is in the past, the event is scheduled for now.</summary>
     public void At(long timeUs, Action happen)
     {
         if (Count == _heap.Length)

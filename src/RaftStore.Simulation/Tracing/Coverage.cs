@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace RaftStore.Simulation.Tracing;
 
-/// <summary>Counts how often a run reached each coverage point. If many runs never reach one, they test less than we think.</summary>
+/// <summary>Counts how often a run reached each coverage point. A point that no run reaches is a gap in the tests.</summary>
 internal sealed class Coverage
 {
     private readonly Dictionary<string, long> _hits = new(StringComparer.Ordinal);

@@ -1,9 +1,9 @@
 namespace RaftStore.Simulation.Tracing;
 
-/// <summary>Turns the names of the code into words that people read in a trace.</summary>
+/// <summary>Turns C# identifiers into readable words for the trace.</summary>
 internal static class IdentifierFormatter
 {
-    /// <summary>The units in names, and how people write them. Longer names come first.</summary>
+    /// <summary>The unit suffixes of identifiers, and how each is printed. Longer suffixes come first.</summary>
     private static readonly (string Name, string Unit)[] Units =
         [("per mille", " of 1000"), ("percent", " %"), ("bytes", " bytes"), ("ms", " ms"), ("us", " µs")];
 

@@ -20,7 +20,7 @@ public sealed class Trace
         _listener = listener;
     }
 
-    /// <summary>Sixteen hexadecimal digits over everything recorded so far.</summary>
+    /// <summary>The hash of everything recorded so far, as 16 hexadecimal digits.</summary>
     public string Hash => _hash.ToString("x16", CultureInfo.InvariantCulture);
 
     /// <summary>The last lines of the trace.</summary>
