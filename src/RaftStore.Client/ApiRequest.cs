@@ -3,7 +3,7 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace RaftStore.Client;
 
-/// <summary>One request. Every attempt sends the same.</summary>
+/// <summary>One API request. Every attempt sends it unchanged.</summary>
 internal sealed record ApiRequest
 {
     public const string Json = "application/json";
@@ -13,7 +13,7 @@ internal sealed record ApiRequest
     /// <summary>The request target, exactly as it goes on the wire.</summary>
     public required string Target { get; init; }
 
-    /// <summary>Whether the request may change the store. Then it is only retried if the last attempt certainly changed nothing.</summary>
+    /// <summary>Whether the request may change the store. Such a request is retried only if the last attempt certainly changed nothing.</summary>
     public bool IsWrite { get; init; }
 
     /// <summary>Whether to ask the leader first.</summary>

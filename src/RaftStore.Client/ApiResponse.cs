@@ -7,7 +7,7 @@ namespace RaftStore.Client;
 /// <summary>The complete response of one node.</summary>
 internal sealed class ApiResponse
 {
-    /// <summary>In a response: the node's cluster. In a request: the cluster that it is for.</summary>
+    /// <summary>In a response, this header holds the node's cluster id. In a request, it holds the id of the intended cluster.</summary>
     public const string ClusterHeader = "RaftStore-Cluster";
 
     private readonly bool _isWrite;
@@ -38,7 +38,7 @@ internal sealed class ApiResponse
     /// <summary>How long the node took to respond.</summary>
     public TimeSpan Elapsed { get; set; }
 
-    /// <summary>The id of the responding node's cluster; null if it has none yet.</summary>
+    /// <summary>The id of the responding node's cluster; null if the node has no cluster id yet.</summary>
     public string? ClusterId => Header(ClusterHeader);
 
     /// <summary>Whether the node refused because it belongs to a cluster other than the one the request names.</summary>
@@ -49,10 +49,8 @@ internal sealed class ApiResponse
     /// <summary>The error body; empty if there is none (as in Kestrel's own refusals) or it cannot be read.</summary>
     public ProblemResponse Problem => _problem ??= ReadProblem();
 
-    /// <summary>
-    /// What an error response means for the call. A read changes nothing. For a write, the body says whether it was applied. Without a body, a 4xx certainly
-    /// changed nothing, and any other status proves nothing: it may come from a proxy.
-    /// </summary>
+    /// <summary>What an error response means for the call. A read changes nothing. For a write, the body says whether it was applied. Without a body, a 4xx
+    /// certainly changed nothing, and any other status leaves the outcome unknown, because it may come from a proxy.</summary>
     public Outcome Outcome => !_isWrite ? Outcome.NotApplied : Problem.Outcome switch
     {
         "not-applied" => Outcome.NotApplied,
@@ -69,7 +67,7 @@ internal sealed class ApiResponse
         return new ApiResponse(call.IsWrite, asked, (int)message.StatusCode, message.Headers, body, endpoint);
     }
 
-    /// <summary>A response without its body, which the caller reads.</summary>
+    /// <summary>Wraps only the status and headers of a response. The caller reads the body.</summary>
     public static ApiResponse HeadOf(HttpResponseMessage message, Uri endpoint) =>
         new(isWrite: false, requestedCluster: null, (int)message.StatusCode, message.Headers, [], endpoint);
 

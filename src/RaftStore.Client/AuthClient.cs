@@ -2,7 +2,7 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace RaftStore.Client;
 
-/// <summary>Shows and changes users, roles and tokens. Thread-safe. Except for <see cref="IsEnabledAsync"/> and <see cref="LogInAsync"/>, it needs the
+/// <summary>Shows and changes users, roles and tokens. Thread-safe. Except for <see cref="IsEnabledAsync"/> and <see cref="LogInAsync"/>, all calls need the
 /// permission <c>auth</c>.</summary>
 public sealed class AuthClient
 {
@@ -34,8 +34,8 @@ public sealed class AuthClient
         (await ReadAsync("/users", ApiJson.Default.UserList, cancellationToken)).Users;
 
     /// <summary>Creates a user, or changes one.</summary>
-    /// <param name="password">Null to keep the current one. A user without a password needs a client certificate with their name.</param>
-    /// <param name="roles">Null to keep the current ones.</param>
+    /// <param name="password">Null to keep the current password. A user without a password needs a client certificate with their name.</param>
+    /// <param name="roles">Null to keep the current roles.</param>
     /// <param name="condition">Whether the user must already exist, or must not.</param>
     /// <exception cref="RaftStoreException">Status 412: the user exists. Status 404: the user does not exist.</exception>
     public Task PutUserAsync(
@@ -46,7 +46,7 @@ public sealed class AuthClient
     }
 
     /// <summary>Deletes a user, and ends their logins.</summary>
-    /// <returns>False if there is none with that name.</returns>
+    /// <returns>False if the user does not exist.</returns>
     public Task<bool> DeleteUserAsync(string name, CancellationToken cancellationToken = default) => DeleteAsync("users", name, cancellationToken);
 
     /// <summary>Lists the roles.</summary>
@@ -62,7 +62,7 @@ public sealed class AuthClient
     }
 
     /// <summary>Deletes a role, and removes it from all users and tokens.</summary>
-    /// <returns>False if there is none with that name.</returns>
+    /// <returns>False if the role does not exist.</returns>
     public Task<bool> DeleteRoleAsync(string name, CancellationToken cancellationToken = default) => DeleteAsync("roles", name, cancellationToken);
 
     /// <summary>Lists the machine tokens, without their secrets.</summary>
@@ -81,7 +81,7 @@ public sealed class AuthClient
     }
 
     /// <summary>Deletes a machine's token.</summary>
-    /// <returns>False if there is none with that name.</returns>
+    /// <returns>False if the token does not exist.</returns>
     public Task<bool> DeleteTokenAsync(string name, CancellationToken cancellationToken = default) => DeleteAsync("tokens", name, cancellationToken);
 
     private static ApiRequest Change(HttpMethod method, string kind, string name) =>

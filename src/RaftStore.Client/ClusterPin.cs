@@ -1,9 +1,7 @@
 namespace RaftStore.Client;
 
-/// <summary>
-/// Keeps this client on one cluster: every request that any node may serve goes through here. It names the cluster's id, and nodes of other
-/// clusters refuse it. If the id was not given, the client first asks every endpoint for its own, because the list may hold nodes of two clusters.
-/// </summary>
+/// <summary>Pins this client to one cluster. Every request that is not for a specific node carries the cluster id, and nodes of other clusters refuse the
+/// request. If no id is configured, the client first asks every endpoint for its cluster id, because the endpoints may belong to different clusters.</summary>
 /// <remarks>Thread-safe.</remarks>
 internal sealed class ClusterPin(RaftStoreClientOptions options, HttpTransport transport, EndpointSet endpoints)
 {
@@ -14,21 +12,21 @@ internal sealed class ClusterPin(RaftStoreClientOptions options, HttpTransport t
     private volatile bool _isVerified = options.ClusterId is not null || options.Endpoints.Count == 1;
     private Task<Allowed>? _comparison;
 
-    /// <summary>Which requests may be sent after the endpoints were compared.</summary>
+    /// <summary>Which requests may be sent after the endpoints' cluster ids were compared.</summary>
     private enum Allowed
     {
         /// <summary>Any request.</summary>
         All,
 
-        /// <summary>Reads. The nodes that respond have no leader, so only stale ones succeed.</summary>
+        /// <summary>Only reads. The nodes that respond have no leader, so only stale reads succeed.</summary>
         Reads,
 
-        /// <summary>Nothing yet: the nodes that respond may be of another cluster.</summary>
+        /// <summary>No requests yet, because the nodes that respond may belong to another cluster.</summary>
         Nothing,
     }
 
-    /// <summary>Asks all endpoints once, so that the first request does not go to one that hangs.</summary>
-    /// <returns>Null; or how the call ended if it was cancelled meanwhile.</returns>
+    /// <summary>Probes all endpoints once, so that the first request does not go to a hanging node.</summary>
+    /// <returns>Null if the request may be sent; a failed attempt if the wait was cancelled.</returns>
     public ValueTask<Attempt?> PrepareAsync(ApiRequest call, CancellationToken cancellationToken) =>
         call.OnlyEndpoint is null ? VerifyClusterAsync(call.IsWrite, cancellationToken) : default;
 
@@ -55,14 +53,15 @@ internal sealed class ClusterPin(RaftStoreClientOptions options, HttpTransport t
         return attempt;
     }
 
-    /// <summary>Sends the call like <see cref="SendAsync"/>, but leaves the body of a 200 to the caller; see <see cref="HttpTransport.BeginAsync"/>.</summary>
+    /// <summary>Sends the call like <see cref="SendAsync"/>, but the caller reads the body of a 200 response; see
+    /// <see cref="HttpTransport.BeginAsync"/>.</summary>
     /// <exception cref="RaftStoreException">The endpoints belong to more than one cluster; nothing was sent.</exception>
     public async Task<(HttpResponseMessage? Message, Attempt Attempt)> BeginAsync(Uri endpoint, ApiRequest call, CancellationToken cancellationToken) =>
         await VerifyClusterAsync(call.IsWrite, cancellationToken) is { } timedOut
             ? (null, timedOut) : await transport.BeginAsync(endpoint, call, cancellationToken);
 
     /// <summary>Waits until a request can only reach the right cluster, or until it is clear that no node responds.</summary>
-    /// <returns>Null; or how the attempt ended if it was cancelled meanwhile.</returns>
+    /// <returns>Null if the request may be sent; a failed attempt if the wait was cancelled.</returns>
     private async ValueTask<Attempt?> VerifyClusterAsync(bool isWrite, CancellationToken cancellationToken)
     {
         Exception? ambiguous = null;
@@ -71,7 +70,7 @@ internal sealed class ClusterPin(RaftStoreClientOptions options, HttpTransport t
             Task<Allowed> comparison;
             lock (_gate)
             {
-                // All waiting requests share one comparison. If it gave no result, the next request starts another one.
+                // All waiting requests share one comparison of the cluster ids. If the comparison is inconclusive, the next request starts a new one.
                 comparison = _comparison = _comparison is { IsCompleted: false } running ? running : CompareAsync();
             }
 
@@ -146,8 +145,8 @@ internal sealed class ClusterPin(RaftStoreClientOptions options, HttpTransport t
         return allowed;
     }
 
-    /// <summary>Refuses if half of the endpoints or more do not respond and are not members of the cluster that does: the caller probably means another
-    /// one.</summary>
+    /// <summary>Throws if at least half of the endpoints are unresponsive and are not members of the responding cluster. In that case the caller probably means
+    /// another cluster.</summary>
     private async Task<Allowed> CheckSilentEndpointsAsync(Uri[] silent, Uri[] responding, string id)
     {
         using var limit = new CancellationTokenSource(options.ConnectTimeout);
@@ -160,13 +159,13 @@ internal sealed class ClusterPin(RaftStoreClientOptions options, HttpTransport t
         HashSet<string> members = [.. cluster.Members.Select(member => AddressOf(member.Client)).OfType<string>()];
         Uri[] nonMembers = [.. silent.Where(endpoint => !members.Contains(AddressOf(endpoint)))];
 
-        // If the nodes that respond have different addresses here and in their own cluster, for example behind a proxy, addresses prove nothing.
+        // If this client reaches the nodes at other addresses than the member list shows, as behind a proxy, addresses cannot identify non-members.
         if (nonMembers.Length * 2 < options.Endpoints.Count || !responding.All(endpoint => members.Contains(AddressOf(endpoint))))
         {
             return Allowed.All;
         }
 
-        // Soon after its start, a node does not know the client addresses of all members yet: some silent endpoints may be theirs.
+        // A node that has just started does not know all members' client addresses yet, so some unresponsive endpoints may belong to members.
         int withoutAddress = cluster.Members.Count(member => string.IsNullOrEmpty(member.Client));
         if ((nonMembers.Length - withoutAddress) * 2 < options.Endpoints.Count)
         {

@@ -18,7 +18,7 @@ public sealed class ClusterSettings
     internal static ClusterSettings Read(ApiResponse response) =>
         new([.. response.Read(ApiJson.Default.Settings).Select(setting => KeyValuePair.Create(setting.Key, setting.Value.ToString()))]);
 
-    /// <summary>A value of digits only becomes a number, any other a string.</summary>
+    /// <summary>Converts the values to JSON. A value that has only digits becomes a number; any other value becomes a string.</summary>
     internal static Dictionary<string, JsonElement> ToJson(IReadOnlyDictionary<string, string> changes) => changes.ToDictionary(
         change => change.Key,
         change => long.TryParse(change.Value, NumberStyles.None, CultureInfo.InvariantCulture, out long number)

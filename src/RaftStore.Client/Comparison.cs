@@ -19,7 +19,7 @@ public enum ComparisonTarget
 /// <summary>How a <see cref="Comparison"/> compares.</summary>
 public enum ComparisonOperator
 {
-    /// <summary>Both are equal.</summary>
+    /// <summary>The stored value equals the given one.</summary>
     Equal,
 
     /// <summary>The stored value differs from the given one.</summary>
@@ -59,10 +59,10 @@ public sealed class Comparison
     public static Comparison OfValue(string key, ComparisonOperator how, string value) =>
         OfValue(Encoding.UTF8.GetBytes(key), how, Encoding.UTF8.GetBytes(value));
 
-    /// <summary>Holds if the key exists, or if it does not.</summary>
+    /// <summary>Holds if the key exists. If <c>exists</c> is false, holds if the key does not exist.</summary>
     public static Comparison Exists(ReadOnlyMemory<byte> key, bool exists = true) =>
         new(key, "exists", ComparisonOperator.Equal, JsonSerializer.SerializeToElement(exists, ApiJson.Default.Boolean));
 
-    /// <summary>Holds if the key exists, or if it does not.</summary>
+    /// <summary>Holds if the key exists. If <c>exists</c> is false, holds if the key does not exist.</summary>
     public static Comparison Exists(string key, bool exists = true) => Exists(Encoding.UTF8.GetBytes(key), exists);
 }

@@ -1,8 +1,7 @@
 namespace RaftStore.Client;
 
-/// <summary>
-/// The endpoints, and which of them is probably the leader. These are only hints: a wrong one costs time, but never causes a wrong response.
-/// </summary>
+/// <summary>The endpoints, and which of them is probably the leader. The leader is only a hint: a wrong hint costs time, but never causes a wrong
+/// response.</summary>
 /// <remarks>Thread-safe.</remarks>
 internal sealed class EndpointSet
 {
@@ -25,7 +24,7 @@ internal sealed class EndpointSet
 
     public Uri[] All { get; }
 
-    /// <summary>Which endpoint to ask first: the leader if known, else the one that last responded. Stale reads take turns.</summary>
+    /// <summary>Which endpoint to ask first: the leader if known, else the one that last responded. Stale reads go round-robin.</summary>
     public int First(bool prefersLeader)
     {
         lock (_gate)
@@ -52,7 +51,7 @@ internal sealed class EndpointSet
         }
     }
 
-    /// <summary>Remembers who responded and who leads. Ignores a leader of an older term.</summary>
+    /// <summary>Remembers which node responded and which node is the leader. Ignores a leader of an older term.</summary>
     public void Learn(int endpoint, string? node, string? leader, long? term)
     {
         lock (_gate)
@@ -94,7 +93,7 @@ internal sealed class EndpointSet
         }
     }
 
-    /// <summary>Makes the next request start here.</summary>
+    /// <summary>Makes the next request start at this endpoint.</summary>
     public void Succeeded(int endpoint)
     {
         lock (_gate)
@@ -104,12 +103,12 @@ internal sealed class EndpointSet
         }
     }
 
-    /// <summary>Makes the next request start elsewhere.</summary>
+    /// <summary>Makes the next request start at another endpoint.</summary>
     public void Failed(int endpoint)
     {
         lock (_gate)
         {
-            // If all have failed at some time, the search below comes back to where it began.
+            // If all endpoints are marked as failed, the search below wraps around to its starting point.
             _silent[endpoint] = true;
             _current = _current == endpoint ? (endpoint + 1) % All.Length : _current;
             for (int i = 0; i < All.Length && _silent[_current]; i++)

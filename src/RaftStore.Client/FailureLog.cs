@@ -1,6 +1,6 @@
 namespace RaftStore.Client;
 
-/// <summary>Collects how the attempts of one call failed, to report that in one line.</summary>
+/// <summary>Collects the failed attempts of one call, for a one-line error message.</summary>
 internal sealed class FailureLog
 {
     private readonly Dictionary<Uri, string> _noResponse = [];
@@ -17,11 +17,10 @@ internal sealed class FailureLog
     /// <summary>Whether no node of the cluster accepted a connection in this round.</summary>
     public bool AllUnreachableThisRound { get; private set; } = true;
 
-    /// <summary>The longest delay that a 429 asked for in this round. That of a 503 is ignored: it is in whole seconds, and an election is
-    /// over sooner.</summary>
+    /// <summary>The longest Retry-After of a 429 in this round. A 503's Retry-After is ignored: it is in whole seconds, and elections end sooner.</summary>
     public TimeSpan? RetryAfterThisRound { get; private set; }
 
-    /// <summary>The longest time until a refusal; null before the first one.</summary>
+    /// <summary>The longest time that a node took to refuse the request; null before the first refusal.</summary>
     public TimeSpan? SlowestRefusal { get; private set; }
 
     public void BeginRound()
@@ -56,7 +55,7 @@ internal sealed class FailureLog
     /// <summary>The exception for a write that a node may have received without responding.</summary>
     public RaftStoreException UnknownOutcome() => NoResponse(Outcome.Unknown);
 
-    /// <summary>The exception for a call that will not be retried. It changed nothing, unless a repeatable write was received and got no response.</summary>
+    /// <summary>The exception for a call that will not be retried. The outcome is "not applied", unless an attempt at a write has an unknown outcome.</summary>
     public RaftStoreException GiveUp(ApiRequest? call = null) => call is { IsWrite: true } && MayHaveBeenReceived ? NoResponse(Outcome.Unknown)
         : _lastResponse is { } response ? response.ToException() : NoResponse(Outcome.NotApplied);
 
@@ -73,6 +72,6 @@ internal sealed class FailureLog
         };
     }
 
-    /// <summary>The endpoint with its port, even if that is the default one: the caller may have forgotten it.</summary>
+    /// <summary>The endpoint's host and port. Even a default port is shown, because the caller may have forgotten to specify the port.</summary>
     private static string NameOf(Uri endpoint) => endpoint.IsDefaultPort ? $"{endpoint.Host}:{endpoint.Port}" : endpoint.Authority;
 }

@@ -34,24 +34,24 @@ public sealed class FaultsClient
     public Task<NodeFaults> HealAsync(Uri node, CancellationToken cancellationToken = default) =>
         SendAsync(new ApiRequest { Method = HttpMethod.Delete, Target = FaultsTarget, OnlyEndpoint = node }, cancellationToken);
 
-    // All of these are idempotent, so none is marked as a write: they may be retried.
+    // All fault requests are idempotent. They are not marked as writes, so that they may be retried.
     private async Task<NodeFaults> SendAsync(ApiRequest call, CancellationToken cancellationToken) =>
         (await _runner.RunAsync(call, cancellationToken)).Read(ApiJson.Default.NodeFaults);
 }
 
-/// <summary>A change of one node's faults. What is not set stays as it is.</summary>
+/// <summary>A change of one node's faults. Faults that are not specified remain unchanged.</summary>
 public sealed class FaultChange
 {
-    /// <summary>The members whose messages from this node change.</summary>
+    /// <summary>The fault applies to messages from this node to these members.</summary>
     public IReadOnlyList<string> To { get; init; } = [];
 
-    /// <summary>The members whose messages to this node change.</summary>
+    /// <summary>The fault applies to messages from these members to this node.</summary>
     public IReadOnlyList<string> From { get; init; } = [];
 
-    /// <summary>Whether those messages are dropped. False without a delay ends the fault.</summary>
+    /// <summary>Whether to drop the messages that <c>To</c> and <c>From</c> select. If this is false and there is no delay, the fault ends.</summary>
     public bool Drop { get; init; }
 
-    /// <summary>How long those messages are delayed, in milliseconds; at most 60,000.</summary>
+    /// <summary>The delay of the messages that <c>To</c> and <c>From</c> select, in milliseconds; at most 60,000.</summary>
     public int DelayMs { get; init; }
 
     /// <summary>How long each write to the log is delayed, in milliseconds; at most 600,000.</summary>

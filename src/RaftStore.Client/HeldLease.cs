@@ -1,6 +1,6 @@
 namespace RaftStore.Client;
 
-/// <summary>A lease that this process renews. Dispose of it to revoke it, which deletes its keys.</summary>
+/// <summary>A lease that this process renews. Disposing of this object revokes the lease, which deletes its keys.</summary>
 public sealed class HeldLease : IAsyncDisposable
 {
     private readonly LeasesClient _leases;
@@ -19,10 +19,10 @@ public sealed class HeldLease : IAsyncDisposable
     /// <summary>The lease's id, for <see cref="PutOptions.Lease"/>.</summary>
     public long Id => _lease.Id;
 
-    /// <summary>Cancelled once the lease has ended, or may have, because it could not be renewed in time. Its keys are then gone, or soon will be.</summary>
+    /// <summary>Cancelled when the lease has ended, or may have ended because no renewal succeeded in time. Its keys are then gone, or soon will be.</summary>
     public CancellationToken Lost => _lost.Token;
 
-    /// <summary>Stops renewing, and revokes the lease. If no node responds, it ends by itself after its time to live.</summary>
+    /// <summary>Stops renewing, and revokes the lease. If no node responds, the lease expires after its time to live.</summary>
     public async ValueTask DisposeAsync()
     {
         if (_stop.IsCancellationRequested)
@@ -47,7 +47,7 @@ public sealed class HeldLease : IAsyncDisposable
         _lost.Dispose();
     }
 
-    /// <summary>Renews three times per time to live. A renewal counts from when it was sent, because the cluster may have received it then.</summary>
+    /// <summary>Renews three times per TTL. The new TTL counts from when the renewal was sent, the earliest time the cluster can have received it.</summary>
     private async Task RenewAsync(long renewedAt)
     {
         TimeProvider time = TimeProvider.System;

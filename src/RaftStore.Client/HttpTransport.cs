@@ -82,7 +82,7 @@ internal sealed class HttpTransport : IDisposable
     }
 
     /// <summary>Sends the call once. If the status is 200, the caller reads the body and disposes of the message.</summary>
-    /// <returns>The response; or null, and how the attempt ended.</returns>
+    /// <returns>The response message if the status is 200; otherwise null, and how the attempt ended.</returns>
     public async Task<(HttpResponseMessage? Message, Attempt Attempt)> BeginAsync(Uri endpoint, ApiRequest call, CancellationToken cancellationToken)
     {
         using HttpRequestMessage request = Request(endpoint, call);
@@ -136,14 +136,10 @@ internal sealed class HttpTransport : IDisposable
     }
 }
 
-/// <summary>
-/// The body of one attempt at a write. It knows whether the request began to be sent; if not, the write may be retried.
-/// </summary>
-/// <remarks>
-/// This relies on two properties of <see cref="SocketsHttpHandler"/>, each with a test. It buffers the head of a request until the content writes
-/// itself, so no byte is sent while <see cref="Began"/> is false. And if a pooled connection is dead, it resends only requests without content.
-/// That is why a DELETE has an empty one.
-/// </remarks>
+/// <summary>The body of one attempt at a write. It knows whether the request began to be sent; if not, the write may be retried.</summary>
+/// <remarks> This relies on two properties of <see cref="SocketsHttpHandler"/>, each with a test. The handler buffers the head of a request until the content
+/// writes itself, so no byte is sent while <see cref="Began"/> is false. And if a pooled connection is dead, it resends only requests without content. That is
+/// why a DELETE has empty content. </remarks>
 internal sealed class TrackedContent(ReadOnlyMemory<byte> body) : HttpContent
 {
     private volatile bool _began;

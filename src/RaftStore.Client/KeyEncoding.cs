@@ -30,7 +30,7 @@ internal static class KeyEncoding
         return IsPlain(key) ? $"/v1/kv/{PercentEncode(key)}" : $"/v1/kv?key64={Base64Url.EncodeToString(key)}";
     }
 
-    /// <summary>Bytes as a query value, and the suffix of the parameter's name for that form.</summary>
+    /// <summary>Encodes bytes as a query value. Also returns the suffix for the parameter's name: "64" for base64url, otherwise empty.</summary>
     public static (string Suffix, string Value) QueryValue(ReadOnlySpan<byte> bytes) =>
         IsPlain(bytes) || IsPlainButForATrailingSlash(bytes)
             ? ("", PercentEncode(bytes))

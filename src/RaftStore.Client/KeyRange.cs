@@ -17,7 +17,7 @@ public readonly struct KeyRange
         _end = end;
     }
 
-    /// <summary>Every key. Deletions refuse it.</summary>
+    /// <summary>The range of all keys. Delete operations reject this range.</summary>
     public static KeyRange All => default;
 
     /// <summary>The keys that begin with <paramref name="prefix"/>; an empty prefix is every key.</summary>
@@ -26,7 +26,7 @@ public readonly struct KeyRange
     /// <summary>The keys that begin with the UTF-8 form of <paramref name="prefix"/>.</summary>
     public static KeyRange Prefix(string prefix) => Prefix(Encoding.UTF8.GetBytes(prefix));
 
-    /// <summary>The keys from <paramref name="start"/> (empty: the first key), before <paramref name="end"/> (empty: no end).</summary>
+    /// <summary>The keys from <paramref name="start"/> up to but excluding <paramref name="end"/>. An empty bound means no limit.</summary>
     public static KeyRange Between(ReadOnlyMemory<byte> start, ReadOnlyMemory<byte> end) => new(isPrefix: false, start, end);
 
     /// <summary>Whether the range holds every key.</summary>
@@ -40,7 +40,7 @@ public readonly struct KeyRange
             return Between(_start, key);
         }
 
-        // A prefix ends at the first longer key that does not begin with it. Bytes 0xFF at its end have no successor.
+        // A prefix range ends at the prefix with its last byte incremented. Trailing 0xFF bytes cannot be incremented, so they are removed first.
         ReadOnlySpan<byte> prefix = _isPrefix ? _start.Span.TrimEnd(byte.MaxValue) : [];
         return Between((byte[])[.. key.Span, 0], prefix.IsEmpty ? _end : (byte[])[.. prefix[..^1], (byte)(prefix[^1] + 1)]);
     }

@@ -10,7 +10,7 @@ public sealed class LeasesClient
     internal LeasesClient(RequestRunner runner) => _runner = runner;
 
     /// <summary>Creates a lease.</summary>
-    /// <param name="ttl">How long it lives after each renewal; at least a second.</param>
+    /// <param name="ttl">How long the lease lives after each renewal; at least a second.</param>
     /// <param name="id">Its id; null to let the cluster choose one.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <exception cref="RaftStoreException">Status 409: a lease with this id exists.</exception>
@@ -21,7 +21,7 @@ public sealed class LeasesClient
         return Read(await _runner.RunAsync(call, cancellationToken));
     }
 
-    /// <summary>Creates a lease and renews it until it is disposed of, which revokes it. <see cref="HeldLease.Lost"/> says if the lease is lost.</summary>
+    /// <summary>Creates a lease and keeps renewing it. Disposing of the result revokes the lease. <see cref="HeldLease.Lost"/> signals a lost lease.</summary>
     /// <param name="ttl">How long its keys outlive this process; at least a second.</param>
     /// <param name="cancellationToken">Cancels the call, not the lease.</param>
     public async Task<HeldLease> HoldAsync(TimeSpan ttl, CancellationToken cancellationToken = default)
@@ -31,10 +31,10 @@ public sealed class LeasesClient
     }
 
     /// <summary>Renews a lease.</summary>
-    /// <returns>Null if it does not exist, or no longer does.</returns>
+    /// <returns>Null if the lease does not exist or has ended.</returns>
     public async Task<Lease?> KeepAliveAsync(long id, CancellationToken cancellationToken = default)
     {
-        // Renewing twice does no harm, so this counts as a read, and is repeated on another node if one dies.
+        // Renewal is idempotent, so the request is treated as a read and is retried on another node if a node fails.
         ApiResponse response = await _runner.RunAsync(
             new ApiRequest { Method = HttpMethod.Post, Target = $"{LeasesTarget}/{Text(id)}/keepalive", PrefersLeader = true }, cancellationToken);
         return ReadOrNull(response);
@@ -83,16 +83,16 @@ public sealed class LeasesClient
         ? TimeSpan.FromMilliseconds(milliseconds) : throw response.Malformed($"'{text}' is not a duration");
 }
 
-/// <summary>A lease: keys written under it are deleted together when it ends. It ends a time to live after its last renewal.</summary>
+/// <summary>A lease. It expires one TTL after its last renewal. When the lease ends, all keys attached to it are deleted together.</summary>
 public sealed class Lease
 {
     /// <summary>The lease's id.</summary>
     public required long Id { get; init; }
 
-    /// <summary>How long it lives after each renewal.</summary>
+    /// <summary>How long the lease lives after each renewal.</summary>
     public required TimeSpan Ttl { get; init; }
 
-    /// <summary>How long it still lives, if the response says so.</summary>
+    /// <summary>The remaining time to live; null if the response does not include it.</summary>
     public TimeSpan? Remaining { get; init; }
 
     /// <summary>The lease's keys, in byte order; null unless they were requested.</summary>

@@ -9,7 +9,7 @@ public sealed class ListOptions
     /// <summary>The largest page that a server returns.</summary>
     public const int MaxPageSize = 1000;
 
-    /// <summary>The most items of a whole listing, at least 1; null for all. <see cref="RaftStoreClient.ListPageAsync"/> ignores it.</summary>
+    /// <summary>The maximum number of items in a listing, at least 1; null for all. <see cref="RaftStoreClient.ListPageAsync"/> ignores it.</summary>
     public long? Limit { get; init; }
 
     /// <summary>Whether to leave out the values.</summary>
@@ -18,7 +18,7 @@ public sealed class ListOptions
     /// <summary>Whether to list the last key first.</summary>
     public bool Reverse { get; init; }
 
-    /// <summary>The revision of the store to list; null for the newest. All pages show the same one.</summary>
+    /// <summary>The revision of the store to list; null for the newest. All pages show the same revision.</summary>
     public long? Revision { get; init; }
 
     /// <summary>How recent the first page must be. The other pages show the same revision.</summary>

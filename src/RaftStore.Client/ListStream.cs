@@ -3,8 +3,9 @@ using System.Text.Json;
 
 namespace RaftStore.Client;
 
-/// <summary>Reads one listing as a stream. If the connection breaks, it continues after the last key, at the same revision, on any node.</summary>
-/// <remarks>A node keeps a revision for a stream that is being read, but not between two requests. So this also works on a store without history.</remarks>
+/// <summary>Reads one listing as a stream. If the connection breaks, the listing continues after the last key, at the same revision, on any node.</summary>
+/// <remarks>A node retains the revision while a stream is being read, though not between requests. So streaming also works on a store without
+/// history.</remarks>
 internal sealed class ListStream(RaftStoreClientOptions client, ClusterPin cluster, EndpointSet endpoints, KeyRange range, ListOptions options)
 {
     private const string MediaType = "application/x-ndjson";
@@ -93,7 +94,7 @@ internal sealed class ListStream(RaftStoreClientOptions client, ClusterPin clust
         return (left <= ListOptions.MaxPageSize ? target.Add("limit", left.Value.ToString(CultureInfo.InvariantCulture)) : target).ToString();
     }
 
-    /// <returns>No text at the end of the body, or if the connection is broken.</returns>
+    /// <returns>The line. The text is null at the end of the body, or if the connection is broken.</returns>
     private async ValueTask<(string? Text, bool IsBroken)> ReadLineAsync(StreamReader body, CancellationToken caller)
     {
         using var idleTimeout = CancellationTokenSource.CreateLinkedTokenSource(caller);

@@ -24,7 +24,7 @@ public sealed class LocksClient
     public async Task<HeldLock?> AcquireAsync(
         string name, TimeSpan wait, TimeSpan? ttl = null, string? owner = null, CancellationToken cancellationToken = default)
     {
-        // With an owner, the request can be sent to several nodes, and keeps its position in the queue if one of them hangs.
+        // A request that names an owner can be sent to several nodes, and keeps its position in the lock's queue if one node hangs.
         string self = owner ?? Guid.NewGuid().ToString("N");
         TimeSpan lifetime = ttl ?? DefaultTtl;
         if (await TryAcquireAsync(name, wait, lifetime, self, cancellationToken) is null)
@@ -32,7 +32,7 @@ public sealed class LocksClient
             return null;
         }
 
-        // Another node may still work on an earlier attempt, and release the lock when it gives up. A newer request prevents that.
+        // Another node may still be processing an earlier attempt, and would release the lock when it gives up. Acquiring the lock again prevents that.
         long sentAt = TimeProvider.System.GetTimestamp();
         return await TryAcquireAsync(name, TimeSpan.Zero, lifetime, self, cancellationToken) is { } held
             ? new HeldLock(new Fence(name, held.Token), new HeldLease(_leases, new Lease { Id = held.Lease, Ttl = lifetime }, sentAt)) : null;
@@ -47,7 +47,7 @@ public sealed class LocksClient
     }
 }
 
-/// <summary>A lock that this process holds. Dispose of it to release it.</summary>
+/// <summary>A lock that this process holds. Disposing of this object releases the lock.</summary>
 public sealed class HeldLock : IAsyncDisposable
 {
     private readonly HeldLease _lease;
@@ -58,14 +58,14 @@ public sealed class HeldLock : IAsyncDisposable
         _lease = lease;
     }
 
-    /// <summary>Send it with every write that the lock protects: <see cref="PutOptions.Fence"/>. Without it, this process could still write after a long
-    /// pause, when somebody else already holds the lock.</summary>
+    /// <summary>The fencing token. Send it with every write that the lock protects: <see cref="PutOptions.Fence"/>. Without the token, this process could still
+    /// write after a long pause, when somebody else already holds the lock.</summary>
     public Fence Fence { get; }
 
     /// <summary>The lock's lease. Keys written under it are deleted when the lock is released or lost.</summary>
     public long Lease => _lease.Id;
 
-    /// <summary>Cancelled once the lock is lost, or may be, because it could not be renewed in time.</summary>
+    /// <summary>Cancelled when the lock is lost, or may be lost because its lease could not be renewed in time.</summary>
     public CancellationToken Lost => _lease.Lost;
 
     /// <summary>Releases the lock. The next waiter gets it.</summary>

@@ -11,27 +11,27 @@ public sealed class MembersClient
 
     internal MembersClient(RequestRunner runner) => _runner = runner;
 
-    /// <summary>Adds a member. It gets a vote once it has caught up. Its process must be running: the cluster checks that it responds.</summary>
+    /// <summary>Adds a member. It becomes a voter once it has caught up. Its process must be running, because the cluster probes the new node.</summary>
     /// <param name="name">Its name.</param>
     /// <param name="peer">The host:port that other members dial.</param>
     /// <param name="client">The URL that clients use, if known.</param>
-    /// <param name="promote">False gives it no vote until <see cref="PromoteAsync"/>.</param>
-    /// <param name="force">Adds it even if no node, or another one, responds at <paramref name="peer"/>.</param>
+    /// <param name="promote">If false, the member remains a learner until <see cref="PromoteAsync"/> is called.</param>
+    /// <param name="force">Adds the member even if no node, or the wrong node, responds at <paramref name="peer"/>.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>The new member's id.</returns>
     public Task<string> AddAsync(string name, string peer, string? client = null, bool promote = true, bool force = false,
         CancellationToken cancellationToken = default)
         => AddAsync(MembersTarget + Forced(force), new AddMemberRequest(name, peer, client, promote), cancellationToken);
 
-    /// <summary>Gives a learner a vote, once it has caught up.</summary>
+    /// <summary>Promotes a learner to a voter, once it has caught up.</summary>
     public Task<string> PromoteAsync(string member, CancellationToken cancellationToken = default)
         => ChangeAsync(ApiRequest.Write(HttpMethod.Post, $"{Target(member)}/promote"), cancellationToken);
 
-    /// <summary>Changes a member's addresses; null keeps one as it is.</summary>
+    /// <summary>Changes a member's addresses. An address that is null remains unchanged.</summary>
     /// <param name="member">Its id or name.</param>
     /// <param name="peer">The host:port that other members dial.</param>
     /// <param name="client">The URL that clients use.</param>
-    /// <param name="force">Changes them even if another node responds at <paramref name="peer"/>.</param>
+    /// <param name="force">Changes the addresses even if another node responds at <paramref name="peer"/>.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     public Task<string> UpdateAsync(string member, string? peer, string? client, bool force = false, CancellationToken cancellationToken = default)
         => ChangeAsync(
@@ -40,24 +40,24 @@ public sealed class MembersClient
 
     /// <summary>Removes a member. Its process then exits by itself.</summary>
     /// <param name="member">Its id or name.</param>
-    /// <param name="force">Removes it even if the rest may be left without a quorum.</param>
+    /// <param name="force">Removes the member even if the remaining members may be left without a quorum.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     public Task<string> RemoveAsync(string member, bool force = false, CancellationToken cancellationToken = default)
         => ChangeAsync(ApiRequest.Write(HttpMethod.Delete, Target(member) + Forced(force)), cancellationToken);
 
-    /// <summary>Replaces a member. Once the new one has caught up, it gets a vote and the old one leaves, in one change. Its process may be started
-    /// later.</summary>
+    /// <summary>Replaces a member. Once the new member has caught up, one membership change promotes it and removes the old member. The new member's process
+    /// may be started after this call.</summary>
     /// <param name="member">The id or name of the member that leaves.</param>
     /// <param name="name">The new member's name.</param>
     /// <param name="peer">The host:port of the new member that others dial.</param>
-    /// <param name="force">Replaces it even if a third node responds at <paramref name="peer"/>.</param>
+    /// <param name="force">Replaces the member even if a third node responds at <paramref name="peer"/>.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>The new member's id.</returns>
     public Task<string> ReplaceAsync(string member, string name, string peer, bool force = false, CancellationToken cancellationToken = default)
         => AddAsync($"{Target(member)}/replace{Forced(force)}", new AddMemberRequest(name, peer), cancellationToken);
 
-    /// <summary>Replaces a quarantined member's state with the leader's, and waits briefly for it. The repair continues by itself; call again to see
-    /// its progress.</summary>
+    /// <summary>Replaces a quarantined member's state with the leader's, and waits briefly for the repair to finish. The repair continues in the background;
+    /// call again to see its progress.</summary>
     /// <param name="member">Its id or name.</param>
     /// <param name="trustState">True declares the member's own state correct, unless a majority disagrees.</param>
     /// <param name="cancellationToken">Cancels the call, not the repair.</param>

@@ -35,15 +35,15 @@ public sealed class Operation
         ? throw new ArgumentException("A range deletion needs a prefix, a start or an end.", nameof(range))
         : new(new(Delete: range.ApplyTo(new DeleteOperation(withPrevious))));
 
-    /// <summary>Reads a key, as the operations before it left it.</summary>
+    /// <summary>Reads a key. The read sees the writes of earlier operations in the transaction.</summary>
     public static Operation Get(ReadOnlyMemory<byte> key) => new(new(Get: new GetOperation { Key = key }), onlyReads: true);
 
-    /// <summary>Reads a key, as the operations before it left it.</summary>
+    /// <summary>Reads a key. The read sees the writes of earlier operations in the transaction.</summary>
     public static Operation Get(string key) => Get(Encoding.UTF8.GetBytes(key));
 
-    /// <summary>Reads a range, as the operations before it left it.</summary>
+    /// <summary>Reads a range. The read sees the writes of earlier operations in the transaction.</summary>
     /// <param name="range">The keys to read.</param>
-    /// <param name="limit">The most items to return; null for all, if the cluster's setting <c>rangeKeysMax</c> allows it.</param>
+    /// <param name="limit">The maximum number of items to return; null for all, if the cluster's setting <c>rangeKeysMax</c> allows it.</param>
     public static Operation Get(KeyRange range, int? limit = null) => new(new(Get: range.ApplyTo(new GetOperation(limit))), onlyReads: true);
 
     /// <summary>Runs a nested transaction. Its comparisons also see the state before the outermost transaction.</summary>

@@ -12,7 +12,7 @@ public sealed class PutOptions
     /// <summary>A unique key of 1 to 64 visible ASCII characters. The client then retries until it knows the outcome; the write applies once.</summary>
     public string? IdempotencyKey { get; init; }
 
-    /// <summary>The lock that must still be held when the write is applied; null for none. If it is not, the write fails with status 412.</summary>
+    /// <summary>The lock that must still be held when the write is applied; null for none. Otherwise the write fails with status 412.</summary>
     public Fence? Fence { get; init; }
 
     /// <summary>The id of the key's lease; null for none. The key is deleted when the lease ends.</summary>
@@ -47,7 +47,7 @@ public sealed class DeleteResult
     /// <summary>False only if a condition did not hold.</summary>
     public required bool Applied { get; init; }
 
-    /// <summary>The store's revision after the deletion; deleting nothing makes no revision.</summary>
+    /// <summary>The store's revision after the deletion; if nothing was deleted, the revision does not increase.</summary>
     public required long Revision { get; init; }
 
     /// <summary>How many keys were deleted.</summary>

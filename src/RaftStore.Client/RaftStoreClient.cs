@@ -20,7 +20,7 @@ public sealed class RaftStoreClient : IDisposable
     private readonly Fence? _fence;
 
     /// <summary>Creates a client. It connects at the first call.</summary>
-    /// <exception cref="ArgumentException">There is no endpoint, or one that is not <c>http://host:port</c>.</exception>
+    /// <exception cref="ArgumentException">There is no endpoint, or an endpoint is not of the form <c>http://host:port</c>.</exception>
     public RaftStoreClient(RaftStoreClientOptions options)
     {
         ArgumentNullException.ThrowIfNull(options);
@@ -62,7 +62,7 @@ public sealed class RaftStoreClient : IDisposable
         GetAsync(key, new ReadOptions { Consistency = consistency }, cancellationToken);
 
     /// <summary>Reads one key.</summary>
-    /// <exception cref="RaftStoreException">Status 410: the revision is compacted. Status 400: it is in the future.</exception>
+    /// <exception cref="RaftStoreException">Status 410: the revision is compacted. Status 400: the revision is in the future.</exception>
     /// <exception cref="ArgumentException">A linearizable read has a limit on its staleness.</exception>
     public async Task<GetResult> GetAsync(ReadOnlyMemory<byte> key, ReadOptions options, CancellationToken cancellationToken = default)
     {
@@ -96,11 +96,11 @@ public sealed class RaftStoreClient : IDisposable
         };
     }
 
-    /// <summary>Writes one key. When this returns, a majority has it on disk.</summary>
+    /// <summary>Writes one key. When this returns, a majority has the write on disk.</summary>
     public Task<PutResult> PutAsync(string key, string value, PutOptions? options = null, CancellationToken cancellationToken = default) =>
         PutAsync(Encoding.UTF8.GetBytes(key), Encoding.UTF8.GetBytes(value), options, cancellationToken);
 
-    /// <summary>Writes one key. When this returns, a majority has it on disk.</summary>
+    /// <summary>Writes one key. When this returns, a majority has the write on disk.</summary>
     /// <returns>What was written. If the condition did not hold, <see cref="PutResult.Applied"/> is false; this does not throw.</returns>
     public async Task<PutResult> PutAsync(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> value, PutOptions? options = null,
         CancellationToken cancellationToken = default)
@@ -148,7 +148,7 @@ public sealed class RaftStoreClient : IDisposable
         return Deleted(await _runner.RunAsync(Write(HttpMethod.Delete, RequestTarget.Of(range), default, WriteCondition.None), cancellationToken));
     }
 
-    /// <summary>Compares, then runs one of two lists of operations in one revision. When this returns, a majority has it on disk.</summary>
+    /// <summary>Evaluates the comparisons, then runs one of two branches in one revision. When this returns, a majority has the writes on disk.</summary>
     /// <exception cref="RaftStoreException">Status 400 or 413: the transaction breaks a rule or a limit, and nothing was done.</exception>
     public async Task<TransactionResult> TransactAsync(Transaction transaction, CancellationToken cancellationToken = default)
     {
@@ -199,8 +199,8 @@ public sealed class RaftStoreClient : IDisposable
         return new ListPage { Revision = page.Revision, Items = page.Items ?? [], Cursor = page.More ? page.Cursor : null };
     }
 
-    /// <summary>Lists a range in byte order, all as of one revision, in one stream. If a connection breaks, it continues on another node.</summary>
-    /// <returns>At least one page, which may be empty. Only one is in memory.</returns>
+    /// <summary>Lists a range in byte order, all as of one revision, in one stream. If a connection breaks, the listing continues on another node.</summary>
+    /// <returns>At least one page, which may be empty. Only one page is in memory at a time.</returns>
     /// <exception cref="RaftStoreException">Status 410: the revision was compacted while the caller paused, or a connection was broken.</exception>
     public IAsyncEnumerable<ListPage> ListPagesAsync(KeyRange range, ListOptions? options = null, CancellationToken cancellationToken = default)
     {
@@ -213,10 +213,10 @@ public sealed class RaftStoreClient : IDisposable
     public IAsyncEnumerable<KvItem> ListAsync(KeyRange range, ListOptions? options = null, CancellationToken cancellationToken = default) =>
         ListPagesAsync(range, options, cancellationToken).SelectMany(page => page.Items);
 
-    /// <summary>Watches a range: returns every later change once and in order, until the caller stops. If a connection breaks, it continues on another node
-    /// without missing a change.</summary>
-    /// <exception cref="RaftStoreException">No node responded in time, or the next changes are compacted (<see cref="RaftStoreException.Compacted"/>): list the
-    /// keys, and watch from the revision after the list's.</exception>
+    /// <summary>Watches a range: returns every later change once and in order, until the caller stops. If a connection breaks, the watch continues on another
+    /// node without missing a change.</summary>
+    /// <exception cref="RaftStoreException">No node responded in time, or the next changes are compacted (<see cref="RaftStoreException.Compacted"/>). After a
+    /// compaction, list the keys and watch from the list's revision plus one.</exception>
     public IAsyncEnumerable<WatchUpdate> WatchAsync(KeyRange range, WatchOptions? options = null, CancellationToken cancellationToken = default) =>
         WatchAsync(RequestTarget.OfWatch(options ?? new()).Add(range), options, cancellationToken);
 
@@ -246,16 +246,16 @@ public sealed class RaftStoreClient : IDisposable
 
     /// <summary>Drops the history before a revision. Current values are kept.</summary>
     /// <returns>The store's revision.</returns>
-    /// <exception cref="RaftStoreException">Status 410: that history is dropped already. Status 400: the revision is in the future.</exception>
+    /// <exception cref="RaftStoreException">Status 410: that history is already compacted. Status 400: the revision is in the future.</exception>
     public async Task<long> CompactAsync(long revision, CancellationToken cancellationToken = default)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(revision);
         return await CompactAsync(ApiRequest.Write(HttpMethod.Post, "/v1/compact").WithJson(new(revision), ApiJson.Default.CompactRequest), cancellationToken);
     }
 
-    /// <summary>Raises the revision above all that another store can have given out, and drops all history. ApiRequest it before that store's data and clients
-    /// move here: its revisions then count as compacted.</summary>
-    /// <param name="aboveRevision">The last revision that is known of the other store; 0 if none is.</param>
+    /// <summary>Raises the revision above any revision that another store can have issued, and drops all history. Call this before migrating that store's data
+    /// and clients here: the old store's revisions then count as compacted.</summary>
+    /// <param name="aboveRevision">The other store's last known revision; 0 if unknown.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>The store's new revision.</returns>
     /// <exception cref="RaftStoreException">Status 400: the revision would exceed 2^50. Status 503: a member has not been upgraded.</exception>
@@ -273,7 +273,7 @@ public sealed class RaftStoreClient : IDisposable
         return (await _runner.RunAsync(call, cancellationToken)).Read(ApiJson.Default.NodeStatus);
     }
 
-    /// <summary>Asks for the members and the leader. Asks the leader first, since it knows most.</summary>
+    /// <summary>Asks for the members and the leader. The request goes to the leader first, because only the leader knows the members' health.</summary>
     /// <param name="endpoint">The only node to ask; null lets any node respond.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     public async Task<ClusterStatus> ClusterAsync(Uri? endpoint = null, CancellationToken cancellationToken = default)
@@ -282,13 +282,13 @@ public sealed class RaftStoreClient : IDisposable
         return (await _runner.RunAsync(call, cancellationToken)).Read(ApiJson.Default.ClusterStatus);
     }
 
-    /// <summary>Writes a snapshot of the whole store, as of one revision, to a stream. <see cref="RaftStoreClientOptions.Timeout"/> limits the time until
-    /// a node begins to send, and each pause after that.</summary>
-    /// <param name="stream">Receives the bytes of a snapshot file. Its own checksums are not verified here.</param>
-    /// <param name="consistency">How recent it must be.</param>
+    /// <summary>Writes a snapshot of the whole store, as of one revision, to a stream. <see cref="RaftStoreClientOptions.Timeout"/> limits the time until a
+    /// node begins to send, and each pause after that.</summary>
+    /// <param name="stream">Receives the bytes of a snapshot file. The file's checksums are not verified here.</param>
+    /// <param name="consistency">How recent the snapshot must be.</param>
     /// <param name="progress">Receives the number of bytes written so far, on the writing thread.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
-    /// <exception cref="RaftStoreException">No node sent a snapshot, or one stopped halfway; then the stream holds a part of it.</exception>
+    /// <exception cref="RaftStoreException">No node sent a snapshot, or the download broke off and the stream holds a partial snapshot.</exception>
     public Task<SnapshotResult> SnapshotAsync(
         Stream stream, ReadConsistency consistency = ReadConsistency.Linearizable, IProgress<long>? progress = null,
             CancellationToken cancellationToken = default)
@@ -307,7 +307,7 @@ public sealed class RaftStoreClient : IDisposable
     }
 
     /// <summary>Changes one or more settings atomically.</summary>
-    /// <param name="changes">The new values by name. A value of digits only is sent as a number, any other as a string.</param>
+    /// <param name="changes">The new values by name. A value that has only digits is sent as a number, any other value as a string.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>All settings after the change.</returns>
     /// <exception cref="RaftStoreException">Status 400: a setting is unknown or out of range, and nothing was changed.</exception>

@@ -22,13 +22,11 @@ public sealed class RaftStoreClientOptions
     /// </summary>
     public string? ClusterId { get; init; }
 
-    /// <summary>
-    /// Whether some endpoints may be unused. If false, requests are refused while at least half of the endpoints are silent and are not members of the
-    /// cluster that responds: the caller may mean another cluster.
-    /// </summary>
+    /// <summary>Whether some endpoints may have no node. If false, the client refuses requests while at least half of the endpoints are unresponsive and are
+    /// not members of the responding cluster, because the caller may mean another cluster.</summary>
     public bool EndpointsAreGuesses { get; init; }
 
-    /// <summary>A lock that must still be held when a key is written or a transaction is applied, unless that call names another one.</summary>
+    /// <summary>A lock that must still be held when a key is written or a transaction is applied, unless that call names another lock.</summary>
     public Fence? Fence { get; init; }
 
     /// <summary>
@@ -37,10 +35,8 @@ public sealed class RaftStoreClientOptions
     /// </summary>
     public TimeSpan Timeout { get; init; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>
-    /// How long to wait for one node's response to a read before asking the next node too; the first response wins. Writes never do
-    /// this: they might be applied twice.
-    /// </summary>
+    /// <summary>How long to wait for one node's response to a read before asking the next node too; the first response wins. Writes are never hedged, because
+    /// they might be applied twice.</summary>
     public TimeSpan HedgingDelay { get; init; } = TimeSpan.FromSeconds(2);
 
     /// <summary>How long connecting to one node may take before the next node is tried.</summary>

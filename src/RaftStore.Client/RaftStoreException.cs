@@ -7,7 +7,7 @@ namespace RaftStore.Client;
 /// </summary>
 public sealed class RaftStoreException : Exception
 {
-    /// <summary>The <see cref="Type"/> if the endpoints belong to different clusters, or to one that the caller did not name.</summary>
+    /// <summary>The <see cref="Type"/> if the endpoints belong to different clusters, or to a cluster that the caller did not name.</summary>
     public const string WrongCluster = ErrorTypes.WrongCluster;
 
     /// <summary>The <see cref="Type"/> if the history that a request needs is no longer there.</summary>
@@ -35,7 +35,7 @@ public sealed class RaftStoreException : Exception
     /// <summary>The stable problem type, such as <c>urn:raftstore:error:no-leader</c>; null if there is none.</summary>
     public string? Type { get; init; }
 
-    /// <summary>The server's explanation, or this client's when no node responded.</summary>
+    /// <summary>The server's explanation, or this client's own explanation if no node responded.</summary>
     public string? Detail { get; init; }
 
     /// <summary>The leader's name in the last response; null if unknown.</summary>

@@ -29,10 +29,10 @@ public enum ReadConsistency
 /// <summary>The response to a read of one key.</summary>
 /// <param name="Item">The key's version; null if the key does not exist.</param>
 /// <param name="Revision">The store's revision at which this was read.</param>
-/// <param name="Node">The name of the responding node, if it gave one.</param>
+/// <param name="Node">The name of the responding node, if the response includes it.</param>
 /// <param name="Staleness">The maximum age of a stale response; null for a linearizable read, or if the node cannot tell.</param>
 public sealed record GetResult(KvItem? Item, long Revision, string? Node, TimeSpan? Staleness)
 {
-    /// <summary>If the key does not exist: the revision that deleted it, if history still has that.</summary>
+    /// <summary>If the key does not exist: the revision that deleted it, unless that revision is compacted.</summary>
     public long? DeletedRevision { get; init; }
 }

@@ -134,14 +134,12 @@ internal sealed class RequestRunner : IDisposable
         }
     }
 
-    /// <summary>
-    /// Whether there is time to retry a refused write. A node without a leader holds a write for a while before it refuses. Timing out
-    /// during that last attempt would turn a certain "not applied" into an unknown outcome.
-    /// </summary>
+    /// <summary>Whether there is time to retry a refused write. A node without a leader holds a write for a while before it refuses. A client timeout during
+    /// the retry would turn a certain "not applied" into an unknown outcome.</summary>
     private bool IsTimeFor(TimeSpan? slowestRefusal, TimeSpan left) =>
         slowestRefusal is not { } slowest || left > (slowest * 1.25) + (_options.Timeout / 8);
 
-    /// <summary>Evaluates an attempt. Returns a final response; else null, and in <paramref name="hinted"/> which endpoint to ask next.</summary>
+    /// <summary>Returns the response if it is final. Otherwise returns null, and <paramref name="hinted"/> is the endpoint to try next.</summary>
     /// <exception cref="RaftStoreException">A node may have received a write but did not respond.</exception>
     private static ApiResponse? Evaluate(ApiRequest call, EndpointSet endpoints, int endpoint, Attempt attempt, FailureLog failure, out int hinted)
     {
@@ -151,7 +149,7 @@ internal sealed class RequestRunner : IDisposable
             string? leader = response.Header("RaftStore-Leader");
             endpoints.Learn(endpoint, response.Header("RaftStore-Node"), leader, response.Number("RaftStore-Term"));
             hinted = endpoints.Find(leader);
-            // A full disk refuses a write before anybody looks whether an earlier attempt was applied.
+            // A node with a full disk returns 507 without checking whether an earlier attempt was applied, so the 507 is not final after such an attempt.
             if (IsFinal(call, response) && !(response.Status == 507 && failure.MayHaveBeenReceived))
             {
                 response.Attempts = failure.Attempts + 1;

@@ -1,9 +1,7 @@
 namespace RaftStore.Client;
 
-/// <summary>
-/// The order in which one request visits the endpoints: each once a round. A hint may choose who comes next, but never
-/// one that was already asked in this round, so stale hints that point at each other cannot make a loop.
-/// </summary>
+/// <summary>The order in which one request tries the endpoints: each endpoint once per round. A leader hint may choose the next endpoint, but never one that
+/// was already tried in this round, so stale hints that point at each other cannot cause a loop.</summary>
 internal sealed class RoundRobin(int count, int first)
 {
     private readonly bool[] _asked = new bool[count];

@@ -6,7 +6,7 @@ internal sealed class SnapshotDownload(RaftStoreClientOptions options, ClusterPi
     private const int BufferBytes = 256 << 10;
 
     /// <summary>Writes the snapshot to a stream.</summary>
-    /// <exception cref="RaftStoreException">No node sent a snapshot in time, or one stopped halfway; then the stream holds a part of it.</exception>
+    /// <exception cref="RaftStoreException">No node sent a snapshot in time, or the download broke off and the stream holds a partial snapshot.</exception>
     public async Task<SnapshotResult> RunAsync(Stream stream, IProgress<long>? progress, CancellationToken caller)
     {
         using HttpResponseMessage message = await new StreamOpener(options, cluster, endpoints).BeginAsync(target, caller);
@@ -27,7 +27,7 @@ internal sealed class SnapshotDownload(RaftStoreClientOptions options, ClusterPi
 
         return new SnapshotResult(revision, lengthBytes, head.Header("RaftStore-Node"));
 
-        // Only errors of the source are translated, not those of the caller's stream.
+        // Only errors from reading the response are translated. Errors from the caller's stream pass through unchanged.
         async ValueTask<int> ReadAsync(Stream source, byte[] target)
         {
             try
@@ -47,7 +47,7 @@ internal sealed class SnapshotDownload(RaftStoreClientOptions options, ClusterPi
 }
 
 /// <summary>A snapshot that was received completely. Its own checksums tell whether the bytes are correct.</summary>
-/// <param name="Revision">The revision of the store in it.</param>
+/// <param name="Revision">The revision of the store in the snapshot.</param>
 /// <param name="LengthBytes">How many bytes were written.</param>
-/// <param name="Node">The name of the node that sent it, if it gave one.</param>
+/// <param name="Node">The name of the node that sent the snapshot, if the response includes it.</param>
 public sealed record SnapshotResult(long Revision, long LengthBytes, string? Node);

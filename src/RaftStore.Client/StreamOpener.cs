@@ -11,7 +11,7 @@ internal sealed class StreamOpener(RaftStoreClientOptions options, ClusterPin cl
     /// <summary>The media type to ask for; null for the route's default.</summary>
     public string? Accept { get; init; }
 
-    /// <summary>Asks each endpoint in turn until one sends.</summary>
+    /// <summary>Asks each endpoint in turn until a node begins to stream its response.</summary>
     /// <returns>A response with status 200 whose body is still to be read.</returns>
     /// <exception cref="RaftStoreException">A node returned an error that a retry would not change, or none responded in time.</exception>
     public async Task<HttpResponseMessage> BeginAsync(string target, CancellationToken caller)
@@ -54,7 +54,7 @@ internal sealed class StreamOpener(RaftStoreClientOptions options, ClusterPin cl
         using var timeout = CancellationTokenSource.CreateLinkedTokenSource(deadline);
         if (endpoints.All.Length > 1)
         {
-            // A node that hangs must not use up the time for the others.
+            // A node that hangs must not use up the time needed to try the other nodes.
             timeout.CancelAfter(options.HedgingDelay);
         }
 

@@ -13,7 +13,7 @@ namespace RaftStore.Client;
 /// </example>
 public sealed class Transaction
 {
-    /// <summary>What must hold for <see cref="Success"/>; without any, it always runs.</summary>
+    /// <summary>The comparisons that must hold for <see cref="Success"/> to run. If the list is empty, that branch always runs.</summary>
     public IList<Comparison> Compare { get; } = [];
 
     /// <summary>Runs if all comparisons hold.</summary>

@@ -7,7 +7,7 @@ public sealed class TransactionResult
     /// ran.</summary>
     public required bool Succeeded { get; init; }
 
-    /// <summary>The store's revision after the transaction. If it changed nothing, it made no revision.</summary>
+    /// <summary>The store's revision after the transaction. A transaction that changes nothing does not increase the revision.</summary>
     public required long Revision { get; init; }
 
     /// <summary>The result of each operation of the branch that ran, in order.</summary>

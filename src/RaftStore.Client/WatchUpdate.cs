@@ -19,7 +19,7 @@ public sealed class WatchOptions
     /// <summary>The first revision to report; null to begin with the next change.</summary>
     public long? FromRevision { get; init; }
 
-    /// <summary>The only changes to report: writes, or deletions of either kind; null for all.</summary>
+    /// <summary>Restricts the watch to writes, or to deletions including expirations; null reports all changes.</summary>
     public KeyChangeKind? Only { get; init; }
 
     /// <summary>Whether to report what was replaced or deleted, too.</summary>
@@ -48,6 +48,6 @@ public sealed class KeyChange
     /// <summary>The new item. After a deletion, only its key and the revision that deleted it (<see cref="KvItem.ModRevision"/>) mean anything.</summary>
     public required KvItem Item { get; init; }
 
-    /// <summary>What was replaced or deleted, if <see cref="WatchOptions.WithPrevious"/> asks for it and there was anything.</summary>
+    /// <summary>The replaced or deleted item; null if there was none or <see cref="WatchOptions.WithPrevious"/> is false.</summary>
     public KvItem? Previous { get; init; }
 }

@@ -5,10 +5,10 @@ using System.Text.Json;
 namespace RaftStore.Client;
 
 /// <summary>Reads one watch, and continues on another node if the connection breaks.</summary>
-/// <param name="target">The request target without <c>from_revision</c>; it has other parameters.</param>
+/// <param name="target">The request target without <c>from_revision</c>. It must already have at least one query parameter.</param>
 internal sealed class Watcher(RaftStoreClientOptions options, ClusterPin cluster, EndpointSet endpoints, string target)
 {
-    /// <summary>How often a node sends something even if nothing changes.</summary>
+    /// <summary>How often a node sends a progress message even if nothing changes.</summary>
     public const string ProgressInterval = "3s";
 
     /// <summary>If nothing arrives for this long, the connection counts as broken.</summary>

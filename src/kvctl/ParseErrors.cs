@@ -5,7 +5,7 @@ namespace RaftStore.Kvctl;
 /// <summary>Describes a parse error in one line, and suggests a correction.</summary>
 internal static class ParseErrors
 {
-    /// <summary>Commands and options of other tools, and their names here. A key of two words applies only below that command.</summary>
+    /// <summary>Maps commands and options of other tools to kvctl's names. A two-word key applies only below the command in its first word.</summary>
     private static readonly Dictionary<string, string> Synonyms = new(StringComparer.Ordinal)
     {
         ["endpoint"] = "status",
@@ -40,7 +40,7 @@ internal static class ParseErrors
         ["role revoke-permission"] = "set",
     };
 
-    /// <summary>Options that <c>get</c> has in other stores, and what to use here, since our <c>get</c> reads one key.</summary>
+    /// <summary>Range options that <c>get</c> has in other stores, each with a hint on what to use instead. kvctl's <c>get</c> reads only one key.</summary>
     private static readonly Dictionary<string, string> RangeHints = new(StringComparer.Ordinal)
     {
         ["--prefix"] = "to list the keys with a prefix, use kvctl list PREFIX",
@@ -84,7 +84,7 @@ internal static class ParseErrors
     public static bool IsBeforeCommand(ParseResult parsed) => parsed.UnmatchedTokens is [var word, ..]
         && parsed.Tokens.TakeWhile(token => token != parsed.CommandResult.IdentifierToken).Any(token => token.Value == word);
 
-    /// <summary>A short option of another store. The parser may have taken it for a key.</summary>
+    /// <summary>Finds a short option that belongs to another store's CLI. The parser may have mistaken the option for a key.</summary>
     private static string? ForeignOption(ParseResult parsed) =>
         parsed.Tokens.FirstOrDefault(token => token.Value is ['-', not '-', ..] && Synonyms.ContainsKey(token.Value))?.Value;
 
@@ -127,12 +127,12 @@ internal static class ParseErrors
         };
     }
 
-    /// <summary>What to type instead of <c>del a --prefix</c>, which is right in etcd.</summary>
+    /// <summary>Suggests the kvctl form of an etcdctl-style command such as <c>del a --prefix</c>.</summary>
     private static string PrefixAfter(SymbolResult option) =>
         option is OptionResult { Option.Name: "--prefix", Parent: CommandResult { Tokens: [var key, ..], Command.Name: var command } }
             ? $": use kvctl {command} --prefix {key.Value}" : "";
 
-    /// <summary>An argument that looks like an option: the parser would take <c>--prve</c> for a value, and store it. After <c>--</c> anything goes.</summary>
+    /// <summary>Finds a mistyped option such as <c>--prve</c>, which the parser would accept as a value. Arguments after <c>--</c> are not checked.</summary>
     private static string? MistypedOption(ParseResult parsed) => parsed.Tokens.TakeWhile(token => token.Type != TokenType.DoubleDash)
         .FirstOrDefault(token => token.Type == TokenType.Argument && (token.Value.StartsWith("--", StringComparison.Ordinal)
             || (parsed.CommandResult.Command.Name is "txn" or "list" && token.Value is ['-', (>= 'a' and <= 'z') or (>= 'A' and <= 'Z'), ..])))?.Value

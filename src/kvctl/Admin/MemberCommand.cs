@@ -142,7 +142,7 @@ internal static class MemberCommand
         return command;
     }
 
-    /// <summary>The client address of a healthy member that stays, for the new node's <c>--join</c>.</summary>
+    /// <summary>The client address of a healthy member that remains in the cluster, for the new node's <c>--join</c>.</summary>
     private static async Task<string> FindJoinAddressAsync(Session session, string old, string added, CancellationToken cancellationToken)
     {
         try
@@ -154,7 +154,7 @@ internal static class MemberCommand
         }
         catch (RaftStoreException)
         {
-            // The change is done. Without a response, the hint names the first endpoint.
+            // The membership change has succeeded. If no node lists the members, the hint names the first endpoint.
             return FirstEndpoint();
         }
 
@@ -200,10 +200,10 @@ internal static class MemberCommand
             return;
         }
 
-        // Only the leader knows who is healthy. If there is no leader, another node has responded.
+        // Only the leader knows which members are healthy. If there is no leader, the response came from another node.
         bool isFromLeader = IsFromLeader(cluster);
 
-        // A replacement has the name of the member that it replaces, until it has a vote.
+        // A new member has the same name as the member that it replaces, until the new member becomes a voter.
         string? leader = cluster.Members.Where(member => member.Name == cluster.Leader).MaxBy(member => member.Role == "voter")?.Id;
         string[] headings = ["id", "name", "role", "peer", "client", "match", "lag", "health"];
         Tables.Print(session.Io, headings, cluster.Members.Select(member => new[]
@@ -223,7 +223,7 @@ internal static class MemberCommand
         }
     }
 
-    /// <summary>Only the leader's response has a healthy member: at least the leader itself.</summary>
+    /// <summary>Whether the leader sent this status. Only the leader reports members as healthy, and it always includes itself.</summary>
     private static bool IsFromLeader(ClusterStatus cluster) => cluster.Members.Any(member => member.Healthy == true);
 
     private static string HealthOf(ClusterMember member) => member switch

@@ -34,7 +34,7 @@ internal static class SettingsCommand
     }
 
     /// <summary>Splits <c>NAME=VALUE</c>. Only the server knows which names and values are valid.</summary>
-    /// <exception cref="UsageException">An argument has another form, or a name comes twice.</exception>
+    /// <exception cref="UsageException">An argument is malformed, or a name is given twice.</exception>
     private static Dictionary<string, string> Parse(string[] arguments)
     {
         Dictionary<string, string> changes = [];

@@ -59,7 +59,7 @@ internal static class StatusCommand
         return code == ExitCode.Ok && session.ClusterId is null ? ExitCode.Usage : code;
     }
 
-    /// <summary>One line for the member that is closest to its budget. The others hold the same keys.</summary>
+    /// <summary>Prints the memory use of the member that is closest to its budget. One line is enough, because all members hold the same keys.</summary>
     private static void PrintMemory(Session session, ClusterView view)
     {
         if (view.Rows.Where(row => row.Status?.Memory is { LimitBytes: > 0, Parts: not null })
@@ -111,10 +111,10 @@ internal static class StatusCommand
 
     private static string[] Cells(MemberRow row, ClusterView view)
     {
-        // A node that is still starting has only a name.
+        // A node that is still starting reports only its name.
         NodeStatus? status = row.Status is { Role: not null } running ? running : null;
 
-        // A replacement has the name of the member that it replaces, until it has a vote.
+        // A new member has the same name as the member that it replaces, until the new member becomes a voter.
         bool sharesName = row.Member is not null && view.Rows.Count(other => other.Name == row.Name) > 1;
         return
         [

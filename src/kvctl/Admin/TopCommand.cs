@@ -55,7 +55,7 @@ internal static class TopCommand
             }
             catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
             {
-                // Ctrl-C is how this command ends.
+                // Ctrl-C is the normal way to end this command.
                 return ExitCode.Ok;
             }
         });
@@ -93,7 +93,7 @@ internal static class TopCommand
         }
     }
 
-    /// <summary>The store's revision on each node, and when that was.</summary>
+    /// <summary>The store's revision on each node, and the time of that reading.</summary>
     private static Dictionary<string, (long Revision, long At)> RevisionsIn(ClusterView view)
     {
         long now = Stopwatch.GetTimestamp();
@@ -141,7 +141,7 @@ internal static class TopCommand
             number /= 1024;
         }
 
-        // Always equally wide, so that the columns do not move between refreshes.
+        // The text has a fixed width, so that the columns do not move between refreshes.
         return string.Create(CultureInfo.InvariantCulture, $"{Math.Round(number, number < 10 && unit > 0 ? 1 : 0)} {Units[unit]}").PadRight("1023 MiB".Length);
     }
 }

@@ -9,7 +9,7 @@ namespace RaftStore.Kvctl.Auth;
 internal static class AuthDeleteCommand
 {
     /// <param name="what">"user", "role" or "token".</param>
-    /// <param name="delete">Deletes one with that name; returns false if there is none.</param>
+    /// <param name="delete">Deletes the named user, role or token; returns false if it does not exist.</param>
     public static Command Create(string what, Func<AuthClient, string, CancellationToken, Task<bool>> delete)
     {
         var name = new Argument<string>("NAME") { Description = $"The {what}'s name." };

@@ -160,7 +160,7 @@ internal static class TlsCommand
         Save(path, certificate.ExportCertificatePem(), key);
     }
 
-    /// <summary>Writes the key first, so that a certificate never lacks it. Only its owner can read the key.</summary>
+    /// <summary>Writes the private key before the certificate, so that no certificate exists without its key. Only the file's owner can read the key.</summary>
     private static void Save(string path, string certificate, ECDsa key)
     {
         FileStreamOptions secret = new() { Mode = FileMode.Create, Access = FileAccess.Write };

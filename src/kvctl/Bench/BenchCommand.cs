@@ -164,7 +164,7 @@ internal static class BenchCommand
         };
     }
 
-    /// <summary>The servers' version, for the record; null when the node does not say.</summary>
+    /// <summary>The server version for the report; null if the node does not report its version.</summary>
     private static async Task<string?> VersionAsync(Session session, Uri endpoint, CancellationToken cancellationToken)
     {
         try

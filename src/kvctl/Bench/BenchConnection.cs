@@ -18,13 +18,11 @@ internal abstract class BenchConnection : IDisposable
     private const int ClientsPerEtcdConnection = 20;
     private const int MaxEtcdConnections = 12;
 
-    /// <summary>Longer than a busy node takes to accept, and shorter than the system's two minutes for an address that drops packets.</summary>
+    /// <summary>Longer than a busy node needs to accept a connection, but shorter than the OS timeout of two minutes for dropped packets.</summary>
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(2);
 
-    /// <summary>
-    /// Creates the connections of a run; each connects at its first request. An HTTP client has its own. About 20 gRPC clients share one, as in etcd's
-    /// own benchmark, and each endpoint gets the same number.
-    /// </summary>
+    /// <summary>Creates the connections of a run; each connects at its first request. Every HTTP client has its own connection. About 20 gRPC clients share a
+    /// connection, as in etcd's own benchmark, and all endpoints get the same number of connections.</summary>
     public static BenchConnection[] Create(BenchOptions options, int clients)
     {
         bool isEtcd = options.Target == BenchTarget.Etcd;
@@ -80,7 +78,7 @@ internal abstract class BenchConnection : IDisposable
 
     private sealed class HttpConnection(Uri endpoint, SocketsHttpHandler handler, BenchOptions options) : BenchConnection
     {
-        /// <summary>How much of an error's body is searched for its outcome.</summary>
+        /// <summary>How many bytes of an error response are searched for the outcome.</summary>
         private const int MaxErrorBytes = 1024;
 
         private readonly HttpMessageInvoker _http = new(handler);

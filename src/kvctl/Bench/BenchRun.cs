@@ -6,7 +6,7 @@ namespace RaftStore.Kvctl.Bench;
 /// <summary>Drives a closed loop: each client sends its next request as soon as it has a response.</summary>
 internal sealed class BenchRun(BenchOptions options, TextWriter progress, CancellationToken cancellationToken)
 {
-    /// <summary>More clients would not make the preload faster.</summary>
+    /// <summary>The number of clients that preload the keys. More clients would not be faster.</summary>
     private const int PreloadClients = 64;
 
     private const int MaxPreloadErrors = 1000;
@@ -54,7 +54,7 @@ internal sealed class BenchRun(BenchOptions options, TextWriter progress, Cancel
         return stats;
     }
 
-    /// <summary>Warms up, then measures the workload with one number of clients.</summary>
+    /// <summary>Warms up, then measures the workload with the given number of clients.</summary>
     public async Task<BenchResult> RunAsync(int count)
     {
         long from = Stopwatch.GetTimestamp() + (long)(options.Warmup.TotalSeconds * Stopwatch.Frequency);

@@ -22,7 +22,7 @@ internal sealed class BenchStats(long from, long until)
     /// <summary>Latencies of successful writes that began during the measurement.</summary>
     public LatencyHistogram Writes { get; } = new();
 
-    /// <summary>Successful requests that ended during the measurement. The rate is computed from these.</summary>
+    /// <summary>Successful requests that ended during the measurement. The rate is computed from this count.</summary>
     public long Operations { get; private set; }
 
     /// <summary>Failed requests that began during the measurement, by label.</summary>
@@ -32,7 +32,7 @@ internal sealed class BenchStats(long from, long until)
     public bool IsDenied => Errors.Keys.Any(label => label.Split(' ')[0] is "401" or "403" or "Unauthenticated" or "PermissionDenied");
 
     /// <summary>Records a request that has just ended.</summary>
-    /// <param name="began">When it was sent.</param>
+    /// <param name="began">When the request was sent.</param>
     /// <param name="error">Null on success.</param>
     public void Record(bool isWrite, long began, string? error)
     {
@@ -84,11 +84,11 @@ internal sealed record BenchResult(int Clients, TimeSpan Measured, BenchStats St
         }
     }
 
-    /// <summary>CPU microseconds per operation; null if there was none.</summary>
+    /// <summary>CPU microseconds per operation; null if no operation succeeded or the CPU time is unknown.</summary>
     public double? PerOperation(TimeSpan? used) =>
         used is { } time && Stats.Operations > 0 ? time.TotalMicroseconds / Stats.Operations : null;
 
-    /// <summary>CPU microseconds of all server processes per operation; null if one is unknown.</summary>
+    /// <summary>CPU microseconds of all server processes per operation; null if the CPU time of any server process is unknown.</summary>
     public double? ServerPerOperation =>
         ServerCpu.Count > 0 && ServerCpu.All(process => process.Used is not null)
             ? PerOperation(ServerCpu.Aggregate(TimeSpan.Zero, (sum, process) => sum + process.Used!.Value))

@@ -2,17 +2,15 @@ using System.Numerics;
 
 namespace RaftStore.Kvctl.Bench;
 
-/// <summary>
-/// Counts latencies in buckets that are at most 1/128 of their value wide. So every percentile is at most 0.8 % too high, and the
-/// histogram takes 37 KiB.
-/// </summary>
+/// <summary>Counts latencies in buckets whose width is at most 1/128 of their value. So every percentile is at most 0.8 % too high, and the histogram takes 37
+/// KiB.</summary>
 /// <remarks>Not thread-safe.</remarks>
 internal sealed class LatencyHistogram
 {
     private const int SubBucketBits = 7;
     private const int SubBuckets = 1 << SubBucketBits;
 
-    /// <summary>2^42 ns are 73 minutes, longer than any request may take. Larger values count as this one.</summary>
+    /// <summary>2^42 ns are 73 minutes, longer than any request may take. Larger values are clamped to this limit.</summary>
     private const int MaxValueBits = 42;
 
     private readonly long[] _counts = new long[(MaxValueBits - SubBucketBits + 1) * SubBuckets];
@@ -20,7 +18,7 @@ internal sealed class LatencyHistogram
     /// <summary>The number of values.</summary>
     public long Count { get; private set; }
 
-    /// <summary>The exact largest value; 0 if there is none.</summary>
+    /// <summary>The exact largest value; 0 if the histogram is empty.</summary>
     public long Max { get; private set; }
 
     /// <summary>Records a value in nanoseconds.</summary>
@@ -44,7 +42,7 @@ internal sealed class LatencyHistogram
         Max = Math.Max(Max, other.Max);
     }
 
-    /// <summary>The value that <paramref name="percent"/> of all values do not exceed; 0 if there is none.</summary>
+    /// <summary>The value that <paramref name="percent"/> of all values do not exceed; 0 if the histogram is empty.</summary>
     public long Percentile(double percent)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(percent);

@@ -35,15 +35,15 @@ internal sealed class ChaosNodes
     public static ChaosNodes Of(IEnumerable<ChaosNode> nodes) => new([.. nodes.OrderBy(node => node.Name, StringComparer.Ordinal)]);
 
     /// <summary>Finds a node by its name, by its number in <c>scripts/cluster.sh</c>, or by its id.</summary>
-    /// <exception cref="UsageException">It does not exist.</exception>
+    /// <exception cref="UsageException">The node does not exist.</exception>
     public ChaosNode Find(string word) =>
         All.FirstOrDefault(node => node.Name == word)
         ?? All.FirstOrDefault(node => node.Name == "n" + word)
         ?? All.FirstOrDefault(node => node.Id == word)
         ?? throw new UsageException($"there is no node '{word}'; there are {string.Join(", ", All.Select(Describe))}");
 
-    /// <summary>Finds the nodes of lists separated by commas.</summary>
-    /// <exception cref="UsageException">One does not exist, or is given twice.</exception>
+    /// <summary>Finds the nodes that are named in comma-separated lists.</summary>
+    /// <exception cref="UsageException">A node does not exist, or is given twice.</exception>
     public IReadOnlyList<ChaosNode> FindAll(IEnumerable<string> words)
     {
         List<ChaosNode> found = [];
@@ -61,9 +61,9 @@ internal sealed class ChaosNodes
         return found;
     }
 
-    /// <summary>A replacement has the name of the member that it replaces, until it has a vote.</summary>
+    /// <summary>Adds the id if the name is ambiguous: during a replacement, the old and the new member can have the same name.</summary>
     private string Describe(ChaosNode node) => All.Count(other => other.Name == node.Name) > 1 ? $"{node.Name} (id {node.Id})" : node.Name;
 
-    /// <summary>All nodes but one.</summary>
+    /// <summary>All nodes except the given node.</summary>
     public IEnumerable<ChaosNode> Except(ChaosNode node) => All.Where(other => other != node);
 }

@@ -15,7 +15,7 @@ internal sealed class ChaosPlan
     private readonly List<(ChaosNode From, ChaosNode To)> _cuts = [];
     private readonly List<(ChaosNode Node, FaultChange Change)> _nodeFaults = [];
 
-    /// <summary>Drops messages from one node to another. Both nodes are asked to drop them, so it works even if only one does.</summary>
+    /// <summary>Drops messages from one node to another. Both nodes are asked to drop them, so the fault works even if only one node complies.</summary>
     public void Cut(ChaosNode from, ChaosNode to)
     {
         _cuts.Add((from, to));
@@ -45,7 +45,7 @@ internal sealed class ChaosPlan
     public void Add(ChaosNode node, FaultChange change) => _nodeFaults.Add((node, change));
 
     /// <summary>Injects all faults, on all nodes at the same time.</summary>
-    /// <returns>What failed and why, a line each, and whether any fault was injected.</returns>
+    /// <returns>One line for each failure, and whether any fault was injected.</returns>
     public async Task<(IReadOnlyList<string> Failures, bool IsAnyDone)> ApplyAsync(RaftStoreClient client, CancellationToken cancellationToken)
     {
         List<(ChaosNode Node, FaultChange Change)> requests =

@@ -201,7 +201,7 @@ internal sealed class CheckCharts
     private static void AppendRowName(StringBuilder svg, string name, double y) =>
         svg.Append(CultureInfo.InvariantCulture, $"<text class=\"soft\" x=\"{Left - 8}\" y=\"{N(y + 15)}\" text-anchor=\"end\">{name}</text>");
 
-    /// <summary>The next of 1, 2, 5, 10, 20, 50 and so on.</summary>
+    /// <summary>Rounds up to the next number in the series 1, 2, 5, 10, 20, 50 and so on.</summary>
     private static double RoundStep(double min)
     {
         double power = Math.Pow(10, Math.Floor(Math.Log10(Math.Max(1, min))));

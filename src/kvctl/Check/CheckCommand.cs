@@ -96,7 +96,7 @@ internal static class CheckCommand
         return !summary.IsSuccess ? ExitCode.CheckFailed : summary.LacksFaults ? ExitCode.Unavailable : ExitCode.Ok;
     }
 
-    /// <summary>All members, learners too, as one endpoint lists them. Those without a known client address are only reported.</summary>
+    /// <summary>Collects all members, including learners. A member without a known client address is reported as skipped.</summary>
     private static CheckMembers MembersOf(ClusterStatus cluster, Session session)
     {
         List<CheckNode> nodes = [];
@@ -123,7 +123,7 @@ internal static class CheckCommand
         return nodes.Count > 0 ? new CheckMembers(nodes, skipped) : throw new UsageException("no member's client address is known");
     }
 
-    /// <summary>Only letters, digits, <c>-</c>, <c>_</c> and <c>.</c>: no script mistakes that for an option or a command.</summary>
+    /// <summary>Allows only letters, digits, <c>-</c>, <c>_</c> and <c>.</c>, so that a script cannot mistake the name for an option or a command.</summary>
     private static bool IsSafeName(string name) => name.Length > 0 && char.IsAsciiLetterOrDigit(name[0])
         && name.All(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_' or '.');
 
@@ -147,7 +147,7 @@ internal static class CheckCommand
         return faults;
     }
 
-    /// <summary>The named script. The default one is also looked for in the checkout that this program was built in.</summary>
+    /// <summary>Finds the script. For the default script, also searches the checkout in which this program was built.</summary>
     private static string FindScript(string path)
     {
         if (File.Exists(path))

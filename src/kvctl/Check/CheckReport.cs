@@ -145,7 +145,7 @@ internal static class CheckReport
         json.WriteString("report", summary.Options.ReportPath);
     });
 
-    /// <summary>The verdict, and whether the requested faults were missing.</summary>
+    /// <summary>The verdict, and a note if faults were requested but none was injected.</summary>
     private static string Headline(CheckSummary summary) => VerdictText(summary)
         + (summary.LacksFaults ? "; but none of the requested faults happened" : string.Empty);
 

@@ -15,7 +15,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
     /// <summary>Units of the history's clock per second: microseconds.</summary>
     public const long UnitsPerSecond = 1_000_000;
 
-    /// <summary>How long to try to delete its keys and revoke its leases.</summary>
+    /// <summary>The timeout for deleting the run's keys and revoking its leases.</summary>
     private static readonly TimeSpan CleanupTimeout = TimeSpan.FromSeconds(30);
 
     private readonly Stopwatch _clock = new();
@@ -25,7 +25,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
     /// <summary>Runs the check. Always ends the faults, revokes the leases and deletes the keys before it returns.</summary>
     public async Task<CheckSummary> RunAsync(CancellationToken cancellationToken)
     {
-        // The prefix is new, so this deletes nothing. It fails if the user may not write there.
+        // The prefix is new, so this deletes nothing. The request fails if the user lacks write permission for the prefix.
         await DeletePrefixAsync(cancellationToken);
         NodeConnection[] connections =
             [.. members.Nodes.Select(node => new NodeConnection(node, _clock, options.RequestTimeout, options.Tls, options.Authorization)
@@ -64,7 +64,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
             throw new UsageException(refusal);
         }
 
-        // An interrupted run is only shorter: what was recorded is still checked.
+        // If the run was interrupted, the history recorded so far is still checked.
         List<string> problems = [.. faults.Problems];
         if (cancellationToken.IsCancellationRequested)
         {
@@ -114,7 +114,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
     }
 
     /// <summary>Runs the clients and the faults for the requested time.</summary>
-    /// <returns>How long that was, in microseconds.</returns>
+    /// <returns>The actual duration, in microseconds.</returns>
     private async Task<long> DriveAsync(
         CheckLoad load, CheckWorker[] workers, CoordinationCheck coordination, FaultDriver faults, CancellationToken cancellationToken)
     {
@@ -204,7 +204,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
             }
             catch (Exception exception) when (exception is RaftStoreException or OperationCanceledException)
             {
-                // A cluster may need a moment after its faults have ended.
+                // A cluster may need a moment to recover after the faults have ended.
                 if (limit.IsCancellationRequested)
                 {
                     session.Note(noteIfFailed);

@@ -30,7 +30,7 @@ internal sealed record CheckRunOptions
 {
     public const int DefaultMaxOperations = 4_000_000;
 
-    /// <summary>The maximum number of operations. The history is kept in memory, with about 300 bytes each.</summary>
+    /// <summary>The maximum number of operations. The history is kept in memory, at about 300 bytes per operation.</summary>
     public int MaxOperations { get; init; } = DefaultMaxOperations;
 
     /// <summary>How long the clients run.</summary>
@@ -42,10 +42,10 @@ internal sealed record CheckRunOptions
     /// <summary>The <c>Authorization</c> header; null to send none.</summary>
     public AuthenticationHeaderValue? Authorization { get; init; }
 
-    /// <summary>The faults to inject meanwhile; may be empty.</summary>
+    /// <summary>The faults to inject while the clients run; may be empty.</summary>
     public required IReadOnlyList<FaultKind> Faults { get; init; }
 
-    /// <summary>Seed of the random choices. It does not repeat a run, because the timing differs.</summary>
+    /// <summary>Seed of the random choices. The same seed does not reproduce a run, because the timing differs.</summary>
     public required int Seed { get; init; }
 
     /// <summary>The number of clients. Each has one request at a time.</summary>
@@ -66,7 +66,7 @@ internal sealed record CheckRunOptions
     /// <summary>The script that kills, starts, pauses and resumes nodes; null if none is needed.</summary>
     public string? ScriptPath { get; init; }
 
-    /// <summary>Whether to keep the keys that it wrote.</summary>
+    /// <summary>Whether to keep the keys that the check wrote.</summary>
     public bool KeepsKeys { get; init; }
 
     /// <summary>The prefix of all keys of this run.</summary>
@@ -95,10 +95,10 @@ internal sealed record SkippedMember(string Name, bool IsLearner)
 }
 
 /// <summary>The members of the cluster.</summary>
-/// <param name="Nodes">Those that receive requests; at least one.</param>
-/// <param name="Skipped">The others.</param>
+/// <param name="Nodes">The members that receive requests; at least one.</param>
+/// <param name="Skipped">The members whose client address is unknown.</param>
 internal sealed record CheckMembers(IReadOnlyList<CheckNode> Nodes, IReadOnlyList<SkippedMember> Skipped);
 
-/// <summary>A fault and its time, in microseconds of the run.</summary>
+/// <summary>A fault with its start and end, in microseconds since the run began.</summary>
 /// <param name="What">The affected nodes, such as "n1 | n2, n3".</param>
 internal sealed record FaultSpan(FaultKind Kind, string What, long FromUs, long ToUs);

@@ -32,7 +32,7 @@ internal sealed record CheckSummary
 
     public required StateComparison States { get; init; }
 
-    /// <summary>Whether a watch missed a write, or showed one that nobody made.</summary>
+    /// <summary>Whether a watch missed a write, or showed a write that no client made.</summary>
     public bool IsWatchWrong { get; init; }
 
     /// <summary>How many changes the watch showed.</summary>
@@ -44,7 +44,7 @@ internal sealed record CheckSummary
     /// <summary>Problems other than violations.</summary>
     public required IReadOnlyList<string> Problems { get; init; }
 
-    /// <summary>The longest time without an acknowledged write while the clients ran, in microseconds of the run.</summary>
+    /// <summary>The longest interval without an acknowledged write while the clients ran, in microseconds since the run began.</summary>
     public (long FromUs, long ToUs) LongestGap { get; private init; }
 
     /// <summary>One word for scripts: linearizable, not-linearizable, coordination-wrong, undecided, watch-wrong, states-differ or states-unknown.</summary>
@@ -63,10 +63,10 @@ internal sealed record CheckSummary
     /// <summary>Whether faults were requested and none happened.</summary>
     public bool LacksFaults => Options.Faults.Count > 0 && Faults.Count == 0;
 
-    /// <summary>The number of operations with an outcome.</summary>
+    /// <summary>The number of operations with the given outcome.</summary>
     public int CountOf(OperationOutcome outcome) => History.Count(operation => operation.Outcome == outcome);
 
-    /// <summary>A copy with the longest gap filled in.</summary>
+    /// <summary>Returns a copy of this summary in which <c>LongestGap</c> is computed.</summary>
     public CheckSummary WithGap()
     {
         long last = 0;

@@ -27,7 +27,7 @@ internal sealed class CheckWorker(CheckRunOptions options, CheckLoad load, int n
 
             int key = _random.Next(options.Keys);
 
-            // The last request still gets its response after the stop. Cancelling it would make its outcome unknown.
+            // A request in flight is not cancelled when the run stops, because that would make its outcome unknown.
             Operation ended = await node.RunAsync(NextOperation(key), CancellationToken.None);
             Record(ended, key);
             if (ended.Outcome != OperationOutcome.Ok)
@@ -63,9 +63,8 @@ internal sealed class CheckWorker(CheckRunOptions options, CheckLoad load, int n
         }
     }
 
-    /// <summary>The node for the next request; null if all are busy or backing off. No node gets more than its share of the clients, so that one that hangs
-    /// does not block
-    /// them all.</summary>
+    /// <summary>The node for the next request; null if all are busy or backing off. No node gets more than its share of the clients, so that a hanging node
+    /// does not block all clients.</summary>
     private NodeConnection? PickNode()
     {
         IReadOnlyList<NodeConnection> nodes = load.Nodes;
@@ -104,7 +103,7 @@ internal sealed class CheckWorker(CheckRunOptions options, CheckLoad load, int n
         };
     }
 
-    /// <summary>Lists the keys of a set: all that begin with its name and a slash. The character after the slash is the digit zero.</summary>
+    /// <summary>Lists the keys of a shard. The shard's prefix ends in a slash, so the range ends at '0', the next ASCII character.</summary>
     private Operation ListShard(string shard) => NewOperation(OperationKind.Range, shard) with { End = shard[..^1] + "0" };
 
     private Operation NewOperation(OperationKind kind, string key) =>
@@ -119,7 +118,7 @@ internal sealed class CheckWorker(CheckRunOptions options, CheckLoad load, int n
 /// <summary>The state that the clients of a check share. Thread-safe.</summary>
 internal sealed class CheckLoad(CheckRunOptions options, IReadOnlyList<NodeConnection> nodes, Stopwatch clock)
 {
-    /// <summary>The size of a set. Each of its keys is created once, and a list reads one set.</summary>
+    /// <summary>The number of keys in a shard. Each of these keys is created once, and a list request reads one shard.</summary>
     private const int ShardSize = 50;
 
     private readonly string[] _registers = [.. Enumerable.Range(0, options.Keys)
@@ -134,13 +133,13 @@ internal sealed class CheckLoad(CheckRunOptions options, IReadOnlyList<NodeConne
 
     public long NowUs => NodeConnection.NowUs(clock);
 
-    /// <summary>The end of the range of registers.</summary>
+    /// <summary>The exclusive end of the key range of the registers, the keys that are written repeatedly.</summary>
     public string RegistersEnd { get; } = options.Prefix + "r0";
 
-    /// <summary>True once the history has <see cref="CheckRunOptions.MaxOperations"/>, and nothing more is sent.</summary>
+    /// <summary>True once the history has <see cref="CheckRunOptions.MaxOperations"/> operations. No more requests are sent then.</summary>
     public bool IsFull => Volatile.Read(ref _turns) > options.MaxOperations;
 
-    /// <summary>Called when it <see cref="IsFull"/>; perhaps more than once.</summary>
+    /// <summary>Called when <see cref="IsFull"/> becomes true. May be called more than once.</summary>
     public Action? OnFull { get; set; }
 
     /// <summary>The number of successful operations so far.</summary>
@@ -150,10 +149,10 @@ internal sealed class CheckLoad(CheckRunOptions options, IReadOnlyList<NodeConne
 
     public long Unknown => Volatile.Read(ref _unknown);
 
-    /// <summary>How many keys of sets the clients have tried to create.</summary>
+    /// <summary>How many shard keys the clients have tried to create.</summary>
     public int Members => Volatile.Read(ref _members);
 
-    /// <summary>Waits. Returns early, without an exception, if it is stopped.</summary>
+    /// <summary>Waits. Returns early, without an exception, if <c>stop</c> is cancelled.</summary>
     public static async Task DelayAsync(TimeSpan time, CancellationToken stop)
     {
         try
@@ -166,7 +165,7 @@ internal sealed class CheckLoad(CheckRunOptions options, IReadOnlyList<NodeConne
         }
     }
 
-    /// <summary>The prefix of the keys of a set.</summary>
+    /// <summary>The prefix of the keys of a shard.</summary>
     public string Shard(int shard) => string.Create(CultureInfo.InvariantCulture, $"{options.Prefix}s/{shard:000000}/");
 
     public string RegisterKey(int key) => _registers[key];

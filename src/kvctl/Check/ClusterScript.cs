@@ -10,10 +10,10 @@ internal static class ClusterScript
     /// <summary>The errno for an executable file that names no interpreter.</summary>
     private const int ExecFormatError = 8;
 
-    /// <summary>The exit code of a script that refused, and did nothing.</summary>
+    /// <summary>The exit code with which the script refuses a command without doing anything.</summary>
     private const int Refused = 2;
 
-    /// <summary>Runs the script: the file itself if it is executable, else with bash. The environment tells it the node's address.</summary>
+    /// <summary>Runs the script directly if it is executable, otherwise with bash. The node's address is passed in an environment variable.</summary>
     /// <returns>What went wrong, or null; and whether it is certain that nothing was done.</returns>
     public static async Task<(string? Error, bool DidNothing)> RunAsync(string path, string verb, CheckNode node)
     {
@@ -47,7 +47,7 @@ internal static class ClusterScript
             }
             catch (Win32Exception exception) when (exception.NativeErrorCode == ExecFormatError)
             {
-                // A shell would run such a file as a shell script, so this runs it with bash.
+                // The file names no interpreter. A shell would treat it as a shell script, so fall back to bash.
             }
         }
 

@@ -5,10 +5,10 @@ namespace RaftStore.Kvctl.Check;
 /// <summary>Runs the clients of leases, sessions and one lock, and checks their responses against the models.</summary>
 internal sealed class CoordinationCheck
 {
-    /// <summary>Their keys are in this folder of the run's prefix.</summary>
+    /// <summary>The keys of the lease, session and lock clients are in this folder, below the run's prefix.</summary>
     public const string Folder = "c/";
 
-    /// <summary>Clients of each kind. With three, a lock has a holder and a queue.</summary>
+    /// <summary>The number of clients of each kind. With three, a lock has a holder and a queue.</summary>
     private const int ClientsPerKind = 3;
 
     /// <summary>The maximum number of reported violations of one rule.</summary>
@@ -70,6 +70,6 @@ internal sealed class CoordinationCheck
 /// <summary>What the check of leases, sessions and locks found.</summary>
 /// <param name="RuleViolations">The first few violations of each rule.</param>
 /// <param name="Counts">How much was checked, each with its name in JSON and its label for people.</param>
-/// <param name="Unchecked">Those of "leases", "sessions" and "locks" that no client could use.</param>
+/// <param name="Unchecked">The features ("leases", "sessions", "locks") that no client could use.</param>
 internal sealed record CoordinationResult(
     IReadOnlyList<RuleViolation> RuleViolations, IReadOnlyList<(string Name, string Label, int Count)> Counts, IReadOnlyList<string> Unchecked);

@@ -10,15 +10,15 @@ internal abstract class CoordinationWorker(CheckLoad load, int seed)
 
     private int _node;
 
-    /// <summary>Everything that was granted to this client.</summary>
+    /// <summary>The leases, sessions or locks that were granted to this client.</summary>
     public List<Lifetime> Lifetimes { get; } = [];
 
-    /// <summary>The lease that is left to revoke; 0 for none.</summary>
+    /// <summary>The lease that must still be revoked; 0 for none.</summary>
     public long OpenLease { get; private set; }
 
     protected Random Random { get; } = new(seed);
 
-    /// <summary>Runs until it is stopped, or the run has sent all the requests it may.</summary>
+    /// <summary>Runs until <c>stop</c> is cancelled or the run reaches its maximum number of operations.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
         try
@@ -52,7 +52,7 @@ internal abstract class CoordinationWorker(CheckLoad load, int seed)
 
     protected static long IdOf(JsonElement json, string name) => long.Parse(json.GetProperty(name).ToString(), CultureInfo.InvariantCulture);
 
-    /// <summary>Sends a request once. A request that was sent still gets its response after the stop.</summary>
+    /// <summary>Sends a request once. A request in flight is not cancelled when the run stops.</summary>
     /// <exception cref="OperationCanceledException">The run is over, and nothing was sent.</exception>
     protected async Task<Exchange> SendAsync(Request request, CancellationToken stop)
     {
@@ -64,7 +64,7 @@ internal abstract class CoordinationWorker(CheckLoad load, int seed)
 
         using HttpRequestMessage message = new(request.Method, FormattableString.Invariant(request.Target));
 
-        // Every write has content, so that the handler never resends it by itself.
+        // Every write has content, so that the HTTP handler never resends the write automatically.
         message.Content = request.Method == HttpMethod.Get ? null : new StringContent(request.Body, Encoding.UTF8, "application/json");
         foreach ((string name, string value) in request.Headers)
         {
@@ -87,7 +87,7 @@ internal abstract class CoordinationWorker(CheckLoad load, int seed)
         catch (Exception exception) when (exception is JsonException or InvalidOperationException or KeyNotFoundException or FormatException
             or OverflowException)
         {
-            // A response with an invalid body proves nothing.
+            // If the response body is invalid, the outcome is unknown.
             return unknown;
         }
     }
@@ -97,7 +97,7 @@ internal abstract class CoordinationWorker(CheckLoad load, int seed)
         : problem.TryGetProperty("outcome", out JsonElement outcome) && outcome.ValueEquals("not-applied") ? ExchangeOutcome.NotApplied
         : ExchangeOutcome.Unknown;
 
-    /// <summary>The next node in turn. Skips those that have just failed to respond, unless all have.</summary>
+    /// <summary>Picks the next node round-robin. Skips nodes that are in backoff after a failure, unless all nodes are.</summary>
     private NodeConnection NextNode()
     {
         IEnumerable<int> turns = Enumerable.Range(_node + 1, load.Nodes.Count).Select(turn => turn % load.Nodes.Count);

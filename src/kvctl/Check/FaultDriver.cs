@@ -31,7 +31,7 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
     public IEnumerable<string> Problems => _omittedProblems == 0
         ? _problems : _problems.Append($"and {_omittedProblems} more faults that could not be started or ended");
 
-    /// <summary>The error if the script failed at its first fault; otherwise null.</summary>
+    /// <summary>The error if the script failed to inject the first fault; otherwise null.</summary>
     public string? Refusal { get; private set; }
 
     /// <summary>Cancelled as soon as <see cref="Refusal"/> is set.</summary>
@@ -40,7 +40,7 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
     /// <inheritdoc/>
     public void Dispose() => _aborted.Dispose();
 
-    /// <summary>Runs until it is stopped or gives up, and then ends all faults.</summary>
+    /// <summary>Injects faults until the driver is stopped or gives up, and then ends all faults.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
         try
@@ -138,7 +138,7 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
             (string? error, bool didNothing) = await ClusterScript.RunAsync(options.ScriptPath!, verb, victim.Node);
             if (!didNothing)
             {
-                // A failed fault is undone too, but only tried once: it may have failed half way.
+                // A failed injection may have taken partial effect, so it is undone too. That undo is not retried.
                 _undo.Push(($"{verb} {victim.Node.Name}", error is not null,
                     async () => (await ClusterScript.RunAsync(options.ScriptPath!, undo, victim.Node)).Error));
             }
@@ -146,7 +146,7 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
             results.Add((victim.Node.Name, error));
         }
 
-        // If the script fails at its first fault, it will fail at the others too.
+        // If the script cannot inject the first fault, assume that it cannot inject later faults either.
         if (_spans.Count == 0 && results.TrueForAll(one => one.Error is not null))
         {
             Refusal = $"no fault could be injected: {results[0].Error}";

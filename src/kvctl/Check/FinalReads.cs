@@ -10,7 +10,7 @@ internal sealed class FinalReads(TextWriter log, IReadOnlyList<NodeConnection> n
     /// <summary>How long reading and comparing may take together.</summary>
     public static readonly TimeSpan MaxTime = TimeSpan.FromSeconds(60);
 
-    /// <summary>The timeout after Ctrl-C. An interrupted command has one minute, and must also delete its keys in that time.</summary>
+    /// <summary>The timeout after Ctrl-C. An interrupted command has one minute, in which it must also delete the run's keys.</summary>
     public static readonly TimeSpan MaxInterruptedTime = TimeSpan.FromSeconds(15);
 
     /// <summary>How many keys to read on each node, at most.</summary>
@@ -19,7 +19,7 @@ internal sealed class FinalReads(TextWriter log, IReadOnlyList<NodeConnection> n
     /// <summary>How long to wait for one node before the next is tried.</summary>
     private static readonly TimeSpan MaxAttemptTime = TimeSpan.FromSeconds(5);
 
-    /// <summary>How often to print which node it waits for.</summary>
+    /// <summary>How often to print which node the check is waiting for.</summary>
     private static readonly TimeSpan NoteInterval = TimeSpan.FromSeconds(5);
 
     private readonly Stopwatch _sinceNote = new();
@@ -31,9 +31,9 @@ internal sealed class FinalReads(TextWriter log, IReadOnlyList<NodeConnection> n
     /// <summary>Reads every key on every node and compares the states.</summary>
     /// <param name="reader">The client that reads.</param>
     /// <param name="keys">How many keys there are.</param>
-    /// <param name="maxTime">How long it may take. Reading gets two thirds of it, to leave time for the comparison.</param>
+    /// <param name="maxTime">The total timeout. Reading gets two thirds of it, to leave time for the comparison.</param>
     /// <param name="stop">Ends the wait. The states then count as not compared.</param>
-    /// <returns>What is known about the states. Does not throw if it is stopped.</returns>
+    /// <returns>What is known about the states. Does not throw on cancellation.</returns>
     public async Task<StateComparison> RunAsync(CheckWorker reader, int keys, TimeSpan maxTime, CancellationToken stop)
     {
         using var over = CancellationTokenSource.CreateLinkedTokenSource(stop);
@@ -53,7 +53,7 @@ internal sealed class FinalReads(TextWriter log, IReadOnlyList<NodeConnection> n
         return states;
     }
 
-    /// <summary>Finds what was lost, or differs on some node. A node that does not serve does not delay the others.</summary>
+    /// <summary>Reads the keys on every node to detect lost or differing values. An unavailable node does not delay the reads on other nodes.</summary>
     private async Task ReadEverywhereAsync(CheckWorker reader, int keys, CancellationToken stop)
     {
         var left = nodes.ToDictionary(node => node, _ => 0);

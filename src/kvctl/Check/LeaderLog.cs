@@ -2,7 +2,7 @@ namespace RaftStore.Kvctl.Check;
 
 /// <summary>One leader's term.</summary>
 /// <param name="Term">The term that it leads.</param>
-/// <param name="FromUs">When a response first named it, in microseconds of the run.</param>
+/// <param name="FromUs">When a response first named this leader, in microseconds since the run began.</param>
 internal sealed record Leadership(string Leader, long Term, long FromUs);
 
 /// <summary>The history of leaders, from the headers of responses.</summary>
@@ -24,7 +24,7 @@ internal sealed class LeaderLog
         }
     }
 
-    /// <summary>Learns from the headers of a response; null for a missing one.</summary>
+    /// <summary>Records the leader and term from the headers of a response. An argument is null if its header is missing.</summary>
     public void Learn(string? leader, string? term, long nowUs)
     {
         if (string.IsNullOrEmpty(leader) || !long.TryParse(term, NumberStyles.None, CultureInfo.InvariantCulture, out long number)

@@ -3,12 +3,12 @@ using static System.FormattableString;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>Attaches keys to a lease and renews it for a while. Then revokes it or lets it expire, and checks that it cannot be renewed.</summary>
+/// <summary>Attaches keys to a lease and renews the lease for a while. Then revokes the lease or lets it expire, and checks that renewals fail.</summary>
 internal sealed class LeaseWorker(CheckLoad load, int seed, string prefix) : CoordinationWorker(load, seed)
 {
     protected override async Task UseOneAsync(CancellationToken stop)
     {
-        // Some leases outlast an election, and some do not.
+        // The TTL is random, so that some leases outlast an election and some do not.
         int ttlMs = Random.Next(1000, 3000);
         Exchange grant = await SendAsync(new(ExchangeKind.Grant, HttpMethod.Post, $"/v1/leases", Invariant($$"""{"ttl":"{{ttlMs}}ms"}"""))
         {

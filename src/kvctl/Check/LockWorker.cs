@@ -3,18 +3,18 @@ using static System.FormattableString;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>Takes a lock and writes its token to the key of the same name, with fencing. Releases the lock or lets it expire. Like a holder that was
-/// paused, it keeps writing until the fence refuses.</summary>
+/// <summary>Acquires a lock and writes the fencing token to the key with the lock's name. Then releases the lock or lets it expire. Like a paused lock holder,
+/// the worker keeps writing until fencing rejects a write.</summary>
 internal sealed class LockWorker(CheckLoad load, int seed, string name) : CoordinationWorker(load, seed)
 {
-    /// <summary>The API's minimum, so that a holder that is stuck at a paused node loses the lock.</summary>
+    /// <summary>The shortest TTL that the API allows, so that a holder that waits on a paused node loses the lock.</summary>
     private const int TtlMs = 1000;
 
     private readonly string _name = Uri.EscapeDataString(name);
 
     protected override async Task UseOneAsync(CancellationToken stop)
     {
-        // Without an owner, each request is a claim of its own, and no two may get the same token.
+        // The request names no owner, so each request is a separate acquisition. No two acquisitions may get the same token.
         string body = Invariant($$"""{"ttl":"{{TtlMs}}ms","wait":"{{Random.Next(3) * 250}}ms"}""");
         Exchange grant = await SendAsync(new(ExchangeKind.Grant, HttpMethod.Post, $"/v1/locks/{_name}", body)
         {

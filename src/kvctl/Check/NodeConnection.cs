@@ -35,13 +35,13 @@ internal sealed class NodeConnection : IDisposable
     /// <summary>The number of running requests.</summary>
     public int InFlight => Volatile.Read(ref _inFlight);
 
-    /// <summary>The end of the backoff after a failed request, in microseconds of the run.</summary>
+    /// <summary>The end of the backoff after a failed request, in microseconds since the run began.</summary>
     public long BackoffUntilUs { get; private set; }
 
     /// <summary>The time of the clock in microseconds.</summary>
     public static long NowUs(Stopwatch clock) => clock.Elapsed.Ticks / TimeSpan.TicksPerMicrosecond;
 
-    /// <summary>Sends a request and returns it with its times and its outcome, which is unknown if it was cancelled.</summary>
+    /// <summary>Sends an operation and returns it with its timestamps and outcome. The outcome of a cancelled request is unknown.</summary>
     public async Task<Operation> RunAsync(Operation operation, CancellationToken stop = default)
     {
         using HttpRequestMessage request = Build(operation);
@@ -121,7 +121,7 @@ internal sealed class NodeConnection : IDisposable
             OperationKind.Range => new HttpRequestMessage(HttpMethod.Get,
                 $"/v1/kv?start={Uri.EscapeDataString(operation.Key)}&end={Uri.EscapeDataString(operation.End!)}&{at}"),
             OperationKind.Put => new HttpRequestMessage(HttpMethod.Put, key) { Content = new ByteArrayContent(Encoding.UTF8.GetBytes(operation.Value!)) },
-            // If a pooled connection is dead, the handler resends a request by itself, unless it has content. Empty content is enough.
+            // If a pooled connection is dead, the handler automatically resends a request that has no content. Empty content prevents that.
             OperationKind.Delete => new HttpRequestMessage(HttpMethod.Delete, key) { Content = new ByteArrayContent([]) },
             _ => throw new ArgumentOutOfRangeException(nameof(operation), operation.Kind, "Not sent by a check."),
         };
@@ -143,7 +143,7 @@ internal sealed class NodeConnection : IDisposable
     private static bool IsTransaction(Operation operation) =>
         operation.Kind == OperationKind.Put && !operation.Condition.IsNone && (operation.Value![^1] - '0') % 2 == 0;
 
-    /// <summary>The condition becomes a comparison. If it fails, the key is read.</summary>
+    /// <summary>Builds a transaction for a conditional put. The condition becomes a comparison, and the failure branch reads the key.</summary>
     private static HttpRequestMessage BuildTransaction(Operation operation)
     {
         byte[] key = Encoding.UTF8.GetBytes(operation.Key);
@@ -187,7 +187,7 @@ internal sealed class NodeConnection : IDisposable
         }
         catch (JsonException)
         {
-            // A success with an invalid body proves nothing.
+            // If the body of a successful response is invalid, the outcome is unknown.
             return operation with { Outcome = OperationOutcome.Unknown };
         }
     }
@@ -217,7 +217,7 @@ internal sealed class NodeConnection : IDisposable
         ReadItem[] items =
             [.. page.Items.Select(item => new ReadItem(Encoding.UTF8.GetString(item.Key.Span), Encoding.UTF8.GetString(item.Value.Span), item.ModRevision))];
 
-        // A shortened page says nothing about the keys after its last one.
+        // A truncated page covers the range only up to its last key.
         string? end = page.More && items.Length > 0 ? items[^1].Key + "\0" : operation.End;
         return operation with { Items = items, End = end, Revision = operation.AtRevision >= 0 ? RevisionOf(response) : page.Revision };
     }

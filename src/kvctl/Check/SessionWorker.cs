@@ -3,10 +3,10 @@ using static System.FormattableString;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>Writes one key in a session. Repeats each write until it is acknowledged, then repeats it or an older one once more, and reads the key.</summary>
+/// <summary>Writes one key in a session. Retries each write until it is acknowledged, then resends that write or an older one, and reads the key.</summary>
 internal sealed class SessionWorker(CheckLoad load, int seed, string prefix) : CoordinationWorker(load, seed)
 {
-    /// <summary>The API promises ten minutes, for sessions and for their results.</summary>
+    /// <summary>The API promises to keep sessions and their results for ten minutes.</summary>
     private const long TtlMs = 10 * 60 * 1000;
 
     protected override async Task UseOneAsync(CancellationToken stop)
@@ -23,7 +23,7 @@ internal sealed class SessionWorker(CheckLoad load, int seed, string prefix) : C
             exchanges.Add(await WriteAsync(grant.Lease, key, sequence, stop));
             if (exchanges[^1].IsDone)
             {
-                // The cluster may have forgotten the oldest of these, and must still not apply it again.
+                // Resend a recent write. Even if the cluster has already discarded its result, the write must not be applied again.
                 exchanges.Add(await WriteAsync(grant.Lease, key, Math.Max(1, sequence - Random.Next(SessionModel.ResultsKept + 1)), stop));
                 exchanges.Add(await SendAsync(read, stop));
                 sequence++;
@@ -31,7 +31,8 @@ internal sealed class SessionWorker(CheckLoad load, int seed, string prefix) : C
         }
     }
 
-    /// <summary>All attempts share one idempotency key, so that a lost response leaves no session behind. Any of them may have opened it.</summary>
+    /// <summary>Opens a session. All attempts share one idempotency key, so a lost response leaks no session. Any attempt may be the one that opened
+    /// it.</summary>
     private async Task<Exchange> OpenAsync(CancellationToken stop)
     {
         Request open = new(ExchangeKind.Grant, HttpMethod.Post, $"/v1/sessions")

@@ -3,10 +3,10 @@ using RaftStore.Contracts;
 namespace RaftStore.Kvctl.Check;
 
 /// <summary>Whether all nodes have the same state.</summary>
-/// <param name="AreEqual">Null if they could not be compared.</param>
+/// <param name="AreEqual">Null if the states could not be compared.</param>
 /// <param name="Index">The applied index that was compared.</param>
-/// <param name="Hashes">Each node's hash there.</param>
-/// <param name="Problem">Why they could not be compared.</param>
+/// <param name="Hashes">Each node's hash at that index.</param>
+/// <param name="Problem">Why the states could not be compared.</param>
 internal sealed record StateComparison(bool? AreEqual, long Index, IReadOnlyDictionary<string, string> Hashes, string? Problem)
 {
     /// <summary>Waits until all nodes have applied the same index, and compares their states there.</summary>
@@ -31,13 +31,13 @@ internal sealed record StateComparison(bool? AreEqual, long Index, IReadOnlyDict
         }
         catch (OperationCanceledException) when (stop.IsCancellationRequested)
         {
-            // The reason of the last attempt is reported.
+            // The result reports why the last attempt failed.
         }
 
         return new StateComparison(null, 0, new Dictionary<string, string>(), problem);
     }
 
-    /// <summary>The result if some members were skipped. Equality needs the hash of every voter.</summary>
+    /// <summary>Adjusts the result for skipped members. If a voter was skipped, the states cannot be reported as equal.</summary>
     public StateComparison Without(IReadOnlyList<SkippedMember> skipped)
     {
         string[] voters = [.. skipped.Where(member => !member.IsLearner).Select(member => member.Name)];

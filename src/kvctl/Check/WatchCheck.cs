@@ -4,8 +4,8 @@ using Operation = RaftStore.Verification.Operations.Operation;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>Watches the keys of a run, and compares the events with the history. Every acknowledged write must appear once, and no value may be
-/// invented.</summary>
+/// <summary>Watches the keys of a run, and compares the events with the history. Every acknowledged write must appear once, and every value must come from a
+/// client.</summary>
 internal sealed class WatchCheck(RaftStoreClient client, string prefix) : IDisposable
 {
     /// <summary>The maximum number of errors in the report.</summary>
@@ -22,7 +22,7 @@ internal sealed class WatchCheck(RaftStoreClient client, string prefix) : IDispo
     /// <summary>The changes seen.</summary>
     public int Count => _seen.Count;
 
-    /// <summary>Why the watch ended early; null if it did not.</summary>
+    /// <summary>Why the watch ended early; null if it did not end early.</summary>
     public string? Problem { get; private set; }
 
     /// <inheritdoc/>
@@ -31,12 +31,12 @@ internal sealed class WatchCheck(RaftStoreClient client, string prefix) : IDispo
     /// <summary>Begins to watch, after everything that was written so far.</summary>
     public async Task BeginAsync(CancellationToken cancellationToken)
     {
-        // The first change of the run must not be missed, so it begins at a revision that is known.
+        // The watch begins at a known revision, so that it cannot miss the first change of the run.
         long revision = (await client.ListPageAsync(KeyRange.Prefix(prefix), cancellationToken: cancellationToken)).Revision;
         _watching = Task.Run(() => WatchAsync(revision + 1), CancellationToken.None);
     }
 
-    /// <summary>Waits until it has seen the last acknowledged write, and stops.</summary>
+    /// <summary>Waits until the watch has seen the last acknowledged write, then stops the watch.</summary>
     /// <returns>The errors; empty if the events match the history.</returns>
     public async Task<IReadOnlyList<string>> EndAsync(IReadOnlyList<Operation> history, TimeSpan maxTime)
     {

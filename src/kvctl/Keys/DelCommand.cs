@@ -54,10 +54,8 @@ internal static class DelCommand
         return result.Deleted > 0 ? ExitCode.Ok : ExitCode.NotFound;
     }
 
-    /// <summary>
-    /// Deletes a prefix in one step if the server allows it, else page by page from the front. No cursor is kept between
-    /// pages, so neither compaction nor concurrent writers can end it early.
-    /// </summary>
+    /// <summary>Deletes a prefix in one step if the server allows it, else page by page from the front. No cursor is kept between pages, so neither compaction
+    /// nor concurrent writers can end the deletion early.</summary>
     public static async Task<DeleteResult> DeletePrefixAsync(Session session, byte[] prefix, CancellationToken cancellationToken)
     {
         KeyRange everything = KeyRange.Prefix(prefix);
@@ -77,11 +75,11 @@ internal static class DelCommand
                     cancellationToken: cancellationToken);
                 bool isLast = page.Items.Count < 2 || (page.Cursor is null && pageSize == ListOptions.MaxPageSize);
 
-                // The end of a range is exclusive, and the last key may be too long to append a byte. So the next batch deletes that key.
+                // A range's end is exclusive, and the page's last key may be too long to append a byte to. So that key is left for the next batch.
                 KeyRange batch = isLast ? everything : KeyRange.Between(page.Items[0].Key, page.Items[^1].Key);
                 if (await TryDeleteAsync(session.Client, batch, cancellationToken) is not { } result)
                 {
-                    // The cluster allows fewer keys than a page holds.
+                    // The page has more keys than the cluster allows in one deletion.
                     pageSize = Math.Max(2, pageSize / 2);
                     continue;
                 }

@@ -105,8 +105,7 @@ internal static class HistoryCommand
         return count > 0 ? ExitCode.Ok : ExitCode.NotFound;
     }
 
-    /// <summary>Reads a version, then the key just before that version was written, and so on, until the key did not exist or history is
-    /// compacted.</summary>
+    /// <summary>Walks back through a key's versions by reading just before each write. Stops where the key did not exist or history is compacted.</summary>
     private static async IAsyncEnumerable<Step> WalkAsync(Session session, ReadOnlyMemory<byte> key,
         [EnumeratorCancellation] CancellationToken cancellationToken)
     {
@@ -131,7 +130,7 @@ internal static class HistoryCommand
         }
     }
 
-    /// <summary>The key at a revision; null if that is compacted.</summary>
+    /// <summary>The key at a revision; null if that revision is compacted.</summary>
     private static async Task<GetResult?> ReadAsync(Session session, ReadOnlyMemory<byte> key, long? revision, CancellationToken cancellationToken)
     {
         try

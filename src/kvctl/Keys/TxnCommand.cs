@@ -32,7 +32,7 @@ internal static class TxnCommand
         return command;
     }
 
-    // The server would refuse it too, but could not say which file and line.
+    // The server would also reject invalid JSON, but could not name the file and line.
     private static void CheckJson(string path, byte[] transaction)
     {
         try

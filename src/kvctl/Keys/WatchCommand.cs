@@ -53,7 +53,7 @@ internal static class WatchCommand
             }
             catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
             {
-                // Ctrl-C is how this command ends.
+                // Ctrl-C is the normal way to end this command.
             }
 
             return ExitCode.Ok;

@@ -18,7 +18,7 @@ internal static class LeaseCommand
         };
 
     /// <summary>Reads the id of a lease.</summary>
-    /// <exception cref="UsageException">It is 0, which no lease has.</exception>
+    /// <exception cref="UsageException">The id is 0, which is not a valid lease id.</exception>
     public static long CheckId(string what, long id) => id != 0 ? id : throw new UsageException($"{what} must be the id of a lease, not {id}");
 
     private static Argument<long> IdArgument() => new("ID") { Description = "The lease's id; see lease list." };

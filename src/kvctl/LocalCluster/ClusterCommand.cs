@@ -14,7 +14,7 @@ internal sealed class ClusterException(string message, int code = 1) : Exception
     public int Code => code;
 }
 
-/// <summary><c>cluster</c>: runs a cluster on this machine. <c>scripts/cluster.sh</c> builds the programs and then calls this.</summary>
+/// <summary><c>cluster</c>: runs a cluster on this machine. <c>scripts/cluster.sh</c> builds the programs and then calls this command.</summary>
 internal static class ClusterCommand
 {
     private const int InterruptedCode = 130;
@@ -70,7 +70,7 @@ internal static class ClusterCommand
     private static async Task<int> RunAsync(
         ParseResult parsed, KvctlRunner kvctl, Func<ClusterManager, ParseResult, Task> run, CancellationToken cancellationToken)
     {
-        // System.CommandLine waits for an interrupted action only once that has returned its task.
+        // System.CommandLine waits for an interrupted action only if the action has already returned its task, so yield first.
         await Task.Yield();
         int signalCode = InterruptedCode;
         using var terminated = PosixSignalRegistration.Create(PosixSignal.SIGTERM, _ => signalCode = TerminatedCode);

@@ -21,7 +21,7 @@ internal sealed partial class ClusterDirectory(string root)
 
     public string Root => root;
 
-    /// <summary>The highest number that a node has had.</summary>
+    /// <summary>The highest node number used so far.</summary>
     public int Size { get; set; }
 
     public int BasePort { get; set; }
@@ -42,7 +42,7 @@ internal sealed partial class ClusterDirectory(string root)
 
     public string Endpoints => string.Join(',', Nodes.Select(ClientUrl));
 
-    /// <summary>True if only a failed first start has been here: no node runs, and none has data to lose.</summary>
+    /// <summary>True if the directory holds only the remains of a failed first start: no node runs, and no node has data to lose.</summary>
     public bool IsLeftover => !IsBootstrapped && Nodes.All(node => Find(node) is null)
         && !Enumerable.Range(1, Size).Select(node => Path.Combine(Data(node), "identity.json"))
             .Any(identity => File.Exists(identity) && FormedState().IsMatch(File.ReadAllText(identity)));

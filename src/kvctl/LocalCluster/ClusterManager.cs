@@ -9,7 +9,7 @@ namespace RaftStore.Kvctl.LocalCluster;
 /// <summary>Carries out one command of <c>kvctl cluster</c>. Failures are thrown as <see cref="ClusterException"/>.</summary>
 internal sealed class ClusterManager
 {
-    /// <summary><c>kvctl check</c> sets this to the node that it means, so that no fault hits another cluster's node of the same name.</summary>
+    /// <summary><c>kvctl check</c> sets this variable to the target node's address, so that no fault hits a node of the same name in another cluster.</summary>
     private const string NodeAddressVariable = "RAFTSTORE_NODE_ADDRESS";
 
     private const int MaxNodes = 9;
@@ -27,10 +27,10 @@ internal sealed class ClusterManager
     private readonly CancellationToken _cancellation;
     private readonly ClusterDirectory _cluster;
 
-    /// <summary>How the user calls kvctl, this command, and this command for this cluster. Messages suggest commands with them.</summary>
+    /// <summary>Command prefixes for hints in messages: how to run kvctl, <c>kvctl cluster</c>, and <c>kvctl cluster</c> with this data directory.</summary>
     private readonly string _kvctlName, _commandName, _self;
 
-    /// <summary>The nodes that <c>up</c> has started; null unless it is under way.</summary>
+    /// <summary>The nodes that <c>up</c> has started; null unless <c>up</c> is running.</summary>
     private List<int>? _started;
 
     public ClusterManager(CommandIo io, KvctlRunner kvctl, CancellationToken cancellationToken)
@@ -261,10 +261,10 @@ internal sealed class ClusterManager
         await CreateJoinTokenAsync(node);
         string oldData = _cluster.Data(node) + ".replaced";
 
-        // If an earlier attempt got past this step, this one continues it.
+        // Skip this step if an earlier attempt to replace the node has already completed it.
         if (!File.Exists(_cluster.RunFile(node, "joins")) || !Directory.Exists(oldData))
         {
-            // The node is left alone until the cluster has agreed, so it may be alive: hence --force.
+            // The old node is killed only after the cluster has accepted the replacement. It may still respond now, so --force is needed.
             _ = await QueryAsync(["--timeout", "30s", "member", "replace", $"n{node}", "--peer", _cluster.PeerAddress(node), "--force"])
                 ?? throw new ClusterException($"n{node} was not replaced; the reason is above. Its process and its data were left alone.");
             _cluster.Find(node)?.Kill();
@@ -323,7 +323,7 @@ internal sealed class ClusterManager
         }
     }
 
-    /// <param name="discardLeftover">Whether to delete what a failed first start left behind, if that used another base port.</param>
+    /// <param name="discardLeftover">Whether to delete what a failed first start left behind, if that start used another base port.</param>
     private bool TryLoad(bool discardLeftover = false)
     {
         if (!_cluster.TryLoad())
@@ -346,7 +346,7 @@ internal sealed class ClusterManager
                 """);
         }
 
-        // A node that was removed with kvctl member remove has only left a line in its log.
+        // If a node was removed with kvctl member remove, the only local record of that is a line in the node's log.
         foreach (int node in _cluster.Nodes.Where(node =>
             _cluster.Find(node) is null && _cluster.Tail(node, 5).Contains("was removed from its cluster", StringComparison.Ordinal)))
         {
@@ -398,7 +398,7 @@ internal sealed class ClusterManager
         }
     }
 
-    /// <summary>Fails if another program listens on a port of a stopped node. Its responses would be mistaken for the node's.</summary>
+    /// <summary>Fails if another program listens on a port of a stopped node. That program's responses would be mistaken for the node's.</summary>
     private async Task RequireFreePortsAsync(params int[] nodes)
     {
         foreach (int port in nodes.Where(node => _cluster.Find(node) is null).SelectMany(node => new[] { _cluster.ClientPort(node), _cluster.PeerPort(node) }))
@@ -418,7 +418,7 @@ internal sealed class ClusterManager
         }
     }
 
-    /// <summary>Fails if no node runs. Another cluster may then have the ports, and must not get the request.</summary>
+    /// <summary>Fails if no node runs. Another cluster may then be using the ports, and must not get the request.</summary>
     private void RequireRunning()
     {
         if (_cluster.Nodes.All(node => _cluster.Find(node) is null))
@@ -427,7 +427,7 @@ internal sealed class ClusterManager
         }
     }
 
-    /// <summary>Returns the command that runs the server. The second place is where the scripts' builds have it.</summary>
+    /// <summary>Returns the command that runs the server. The second candidate path is where the scripts build the server.</summary>
     private string[] FindServer()
     {
         string name = OperatingSystem.IsWindows() ? "raftstore.exe" : "raftstore";
@@ -474,7 +474,7 @@ internal sealed class ClusterManager
         return WaitForExitAsync(StopTimeout, nodes);
     }
 
-    /// <summary>Waits until the nodes have exited, and kills those that outlast the timeout. Ctrl-C does not cut this short.</summary>
+    /// <summary>Waits until the nodes have exited, and kills those that outlast the timeout. Ctrl-C does not end the wait.</summary>
     private async Task WaitForExitAsync(TimeSpan timeout, params int[] nodes)
     {
         var waited = Stopwatch.StartNew();
@@ -530,7 +530,7 @@ internal sealed class ClusterManager
         }
     }
 
-    /// <summary>Returns the leader according to the first running node that knows one. The header is there even if the request is refused.</summary>
+    /// <summary>Returns the leader according to the first running node that knows one. Even error responses have the leader header.</summary>
     private async Task<int?> FindLeaderAsync()
     {
         using HttpClient http = CreateHttpClient();
@@ -636,7 +636,7 @@ internal sealed class ClusterManager
             && member.TryGetProperty("healthy", out JsonElement healthy) && healthy.ValueKind == JsonValueKind.True);
     }
 
-    /// <summary>Ends this command with another kvctl command, and with its exit code.</summary>
+    /// <summary>Runs another kvctl command as the last step. Its exit code becomes this command's exit code.</summary>
     private async Task ForwardAsync(params string[] args)
     {
         if (await KvctlAsync(args) is not ExitCode.Ok and var code)

@@ -5,7 +5,7 @@ namespace RaftStore.Kvctl.LocalCluster;
 /// <summary>A server process that outlives kvctl and its terminal. Its pid file also holds its start time, so a reused pid is never signalled.</summary>
 internal sealed partial record NodeProcess(int Id, bool IsPaused)
 {
-    /// <summary>Redirects to the log, <c>$0</c>, and detaches from the terminal. macOS has no <c>setsid</c>; there the ignored signals do that alone.</summary>
+    /// <summary>Redirects output to the log, <c>$0</c>, and detaches from the terminal. macOS has no <c>setsid</c>, so there it only ignores signals.</summary>
     private const string DetachScript = """trap '' HUP INT QUIT TSTP; exec $(command -v setsid) "$@" </dev/null >>"$0" 2>&1""";
 
     private const int SigTerm = 15;
@@ -21,7 +21,7 @@ internal sealed partial record NodeProcess(int Id, bool IsPaused)
         && Inspect(id) is (not ('Z' or 'X') and var state, var startTime) && startTime == recorded
             ? new NodeProcess(id, IsPaused: state is 'T' or 't') : null;
 
-    /// <summary>Starts a command, appends its output to a log and writes its pid file. Returns false if it exited at once.</summary>
+    /// <summary>Starts a command, appends its output to a log and writes its pid file. Returns false if the process exited at once.</summary>
     public static bool TryStart(string[] command, string log, string pidFile)
     {
         ProcessStartInfo start = OperatingSystem.IsWindows()
@@ -34,7 +34,7 @@ internal sealed partial record NodeProcess(int Id, bool IsPaused)
         using Process process = Process.Start(start)!;
         if (start.RedirectStandardOutput)
         {
-            // The pipe closes when the shell redirects it. By then the signals are ignored.
+            // The pipe closes when the shell redirects its output. By then the shell is already ignoring the terminal's signals.
             process.StandardOutput.ReadToEnd();
         }
 
@@ -61,7 +61,7 @@ internal sealed partial record NodeProcess(int Id, bool IsPaused)
         }
     }
 
-    /// <summary>Sends SIGTERM, and resumes the process so that it can handle it. Windows has no such signal, so the process is killed there.</summary>
+    /// <summary>Sends SIGTERM, and resumes the process so that it can handle the signal. Windows has no SIGTERM, so the process is killed there.</summary>
     public void Terminate()
     {
         if (OperatingSystem.IsWindows())

@@ -5,7 +5,7 @@ namespace RaftStore.Kvctl.Locks;
 /// <summary>Waits for a child process, and gives it time to clean up before it is killed.</summary>
 internal static class ChildProcess
 {
-    /// <summary>A process that a signal ends exits with this number plus the signal's.</summary>
+    /// <summary>If a signal kills a process, the exit code is this number plus the signal number.</summary>
     private const int SignalExitCodeBase = 128;
 
     /// <summary>The time between Ctrl-C, which the terminal also sends to the child, and SIGTERM.</summary>
@@ -19,7 +19,7 @@ internal static class ChildProcess
 
     private static readonly TimeSpan PollPeriod = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>Waits until a process exits. If it must be terminated, so are its descendants.</summary>
+    /// <summary>Waits until a process exits. If the process must be terminated, its descendants are terminated too.</summary>
     /// <param name="interrupted">Cancelled by Ctrl-C or SIGTERM.</param>
     /// <param name="lost">Cancelled when the lock is lost.</param>
     /// <returns>The exit code; null if the process was terminated because of <paramref name="lost"/>.</returns>

@@ -18,7 +18,7 @@ internal static class LockCommand
     /// <summary>The errno for a file that does not exist.</summary>
     private const int NoEntry = 2;
 
-    /// <summary>The exit code of shells for a program that cannot be run.</summary>
+    /// <summary>The exit code that shells use for a program that cannot be run.</summary>
     private const int NoSuchProgram = 127;
 
     public static Command Create()

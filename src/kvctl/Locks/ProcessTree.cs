@@ -2,8 +2,8 @@ using System.Diagnostics;
 
 namespace RaftStore.Kvctl.Locks;
 
-/// <summary>A program and the processes that it has started. It remembers those that it has seen, because a shell that ends leaves its children running. A
-/// process group would do the same, but would cut the program off from the terminal. Without <c>/proc</c>, it only knows the program itself.</summary>
+/// <summary>A program and its descendants. Every descendant seen is remembered, because a shell that exits leaves its children running. A process group would
+/// also track them, but would cut the program off from the terminal. Without <c>/proc</c>, only the program itself is tracked.</summary>
 internal sealed partial class ProcessTree(Process root)
 {
     private const int SigKill = 9;
@@ -20,7 +20,7 @@ internal sealed partial class ProcessTree(Process root)
     /// <summary>Records the descendants that run now.</summary>
     public void RecordChildren() => FindRunning();
 
-    /// <summary>Sends SIGTERM to every process. Windows has no such signal, so there they are killed.</summary>
+    /// <summary>Sends SIGTERM to every process. Windows has no SIGTERM, so the processes are killed there.</summary>
     public void Terminate()
     {
         if (OperatingSystem.IsWindows())
@@ -47,7 +47,7 @@ internal sealed partial class ProcessTree(Process root)
     {
         try
         {
-            // After the name in brackets come the state, the parent and, as the twentieth, the time of the start; see proc(5).
+            // After the name in parentheses, field 1 is the state, field 2 is the parent's id and field 20 is the start time; see proc(5).
             return int.TryParse(Path.GetFileName(directory), CultureInfo.InvariantCulture, out int id)
                 && File.ReadAllText(Path.Combine(directory, "stat")).Split(") ")[^1].Split(' ') is [not "Z", var parent, ..] fields
                     ? new Entry(id, int.Parse(parent, CultureInfo.InvariantCulture), fields[19]) : null;

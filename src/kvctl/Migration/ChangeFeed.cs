@@ -9,7 +9,7 @@ namespace RaftStore.Kvctl.Migration;
 /// <param name="after">The first change is the one after this revision.</param>
 internal sealed class ChangeFeed(EtcdClient source, KeySpan range, long after)
 {
-    /// <summary>Responses that wait to be merged. They are merged after every batch that is copied.</summary>
+    /// <summary>The maximum number of watch responses that wait to be merged. They are merged after every copied batch.</summary>
     private const int MaxResponses = 64;
 
     private readonly Channel<List<Event>> _responses = Channel.CreateBounded<List<Event>>(MaxResponses);
@@ -23,7 +23,7 @@ internal sealed class ChangeFeed(EtcdClient source, KeySpan range, long after)
     /// <summary>The number of changes received.</summary>
     public long Seen { get; private set; }
 
-    /// <summary>Reads the changes until it is cancelled. An error ends <see cref="WaitAsync"/> too.</summary>
+    /// <summary>Reads the changes until cancellation. An error ends <see cref="WaitAsync"/> too.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         Exception? end = null;
@@ -54,7 +54,7 @@ internal sealed class ChangeFeed(EtcdClient source, KeySpan range, long after)
         }
     }
 
-    /// <summary>Merges what has arrived.</summary>
+    /// <summary>Merges the received watch responses into the pending changes.</summary>
     public void Merge()
     {
         while (_responses.Reader.TryRead(out List<Event>? events))

@@ -29,7 +29,7 @@ internal sealed record EtcdAccess(SslClientAuthenticationOptions? Tls, string? U
             TlsFiles.Read(("ETCDCTL_CACERT", "ETCDCTL_CERT", "ETCDCTL_KEY"), Variable("CACERT"), Variable("CERT"), Variable("KEY")), Variable("USER"));
     }
 
-    /// <summary>Opens a connection when it is first used.</summary>
+    /// <summary>Creates a channel that connects on first use.</summary>
     public GrpcChannel Connect(Uri endpoint)
     {
         var handler = new SocketsHttpHandler

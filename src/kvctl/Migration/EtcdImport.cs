@@ -18,7 +18,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
 
     private const long ProgressPeriodMs = 2000;
 
-    /// <summary>How often the keys that differ are compared again: a change may still be in flight.</summary>
+    /// <summary>How many times differing keys are compared again, because a change may still be in flight.</summary>
     private const int MaxComparisons = 10;
 
     /// <summary>The maximum number of differences that are compared again.</summary>
@@ -26,7 +26,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
 
     private static readonly TimeSpan MergePeriod = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>Without a change for this time, the old store counts as quiet.</summary>
+    /// <summary>The source store counts as idle after this long without a change.</summary>
     private static readonly TimeSpan QuietTime = TimeSpan.FromSeconds(2);
 
     private static readonly TimeSpan ComparisonDelay = TimeSpan.FromMilliseconds(300);
@@ -70,7 +70,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
         return feed.Seen > before;
     }
 
-    /// <summary>Copies changes until it is cancelled.</summary>
+    /// <summary>Copies changes until cancellation.</summary>
     public async Task FollowAsync(ChangeFeed feed, CancellationToken cancellationToken)
     {
         while (!cancellationToken.IsCancellationRequested)
@@ -109,7 +109,8 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
         return different;
     }
 
-    /// <summary>Clients remember the old store's revisions. Once those are compacted here, they read everything again by themselves.</summary>
+    /// <summary>Raises the target's revision. The source revisions that clients remember then count as compacted, so the clients read everything
+    /// again.</summary>
     private async Task BumpRevisionAsync(long sourceRevision, CancellationToken cancellationToken)
     {
         try
@@ -173,7 +174,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
         return keys;
     }
 
-    /// <summary>Deletes the keys that only the new store has, or throws unless <c>--delete</c> is given.</summary>
+    /// <summary>Deletes the keys that only the new store has. Without <c>--delete</c>, throws if there are such keys.</summary>
     private async Task DeleteOthersAsync(List<KeyValue> keys, bool deletesOthers, CancellationToken cancellationToken)
     {
         HashSet<ReadOnlyMemory<byte>> known = new(keys.Select(key => key.Key), KeyComparer.Instance);
@@ -234,7 +235,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
         {
             if (batch is [{ RequestPut: { } alone }])
             {
-                // A put may be a little longer than a transaction with one.
+                // Send a plain put: wrapping the put in a transaction could exceed the request size limit.
                 await target.CallAsync(EtcdMethods.Put, alone, cancellationToken);
             }
             else if (batch.Count > 0)
@@ -270,7 +271,7 @@ internal sealed class CreationOrder
     /// <summary>A key up to its last slash.</summary>
     public static ReadOnlyMemory<byte> DirectoryOf(ReadOnlyMemory<byte> key) => key[..(key.Span.LastIndexOf((byte)'/') + 1)];
 
-    /// <summary>Whether a key may be created together with those before it.</summary>
+    /// <summary>Whether a key may be created in the same transaction as the preceding keys.</summary>
     public bool Allows(ReadOnlyMemory<byte> key) =>
         !_last.TryGetValue(DirectoryOf(key), out ReadOnlyMemory<byte> last) || last.Span.SequenceCompareTo(key.Span) < 0;
 

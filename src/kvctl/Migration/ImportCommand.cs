@@ -7,7 +7,7 @@ namespace RaftStore.Kvctl.Migration;
 /// <summary><c>import FILE</c>: writes what <c>export</c> wrote.</summary>
 internal static class ImportCommand
 {
-    /// <summary>Keys in one transaction; the most that a transaction can write is 128.</summary>
+    /// <summary>Keys per transaction. A transaction can write at most 128 keys.</summary>
     private const int MaxBatchKeys = 100;
 
     /// <summary>A batch is sent at this size, well below a transaction's limit of 4 MiB.</summary>
@@ -124,7 +124,8 @@ internal static class ImportCommand
         return ExitCode.Ok;
     }
 
-    /// <summary>Raises the revision of an empty store, which replaces the file's source. A store with keys keeps its history.</summary>
+    /// <summary>Raises the revision if the store is empty, because the store then takes over from the exported one. A non-empty store keeps its
+    /// history.</summary>
     private static async Task BumpIfEmptyAsync(Session session, CancellationToken cancellationToken)
     {
         string reason = "the store has keys already";
@@ -150,7 +151,7 @@ internal static class ImportCommand
         int count = batch.Count;
         if (count == 1)
         {
-            // A single value may be longer than a transaction.
+            // Send a plain put, because a single value may exceed the size limit of a transaction.
             await client.PutAsync(batch.First().Key, batch.First().Value, cancellationToken: cancellationToken);
         }
         else if (count > 1)

@@ -4,25 +4,25 @@ using RaftStore.Etcd;
 
 namespace RaftStore.Kvctl.Migration;
 
-/// <summary>Copies leases with their ids, so that clients can keep renewing them in the new store. Until then it renews the copies as long as the originals
-/// exist.</summary>
+/// <summary>Copies leases with their ids, so that clients can keep renewing them in the new store. Until the clients move, this class renews each copy as long
+/// as its original exists.</summary>
 /// <param name="source">The store with the original leases.</param>
 /// <param name="target">The store that gets the copies.</param>
 /// <param name="copiesUnused">Whether to copy leases without keys too.</param>
 internal sealed class LeaseCopies(EtcdClient source, EtcdClient target, bool copiesUnused)
 {
-    /// <summary>The shortest lease of etcd lives for 2 s.</summary>
+    /// <summary>How often to check for copies that need renewal. The shortest TTL that etcd grants is 2 s.</summary>
     private static readonly TimeSpan RenewalPeriod = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>A copy is renewed after this share of its time to live.</summary>
+    /// <summary>A copy is renewed this many times per TTL.</summary>
     private const int RenewalShare = 3;
 
     private readonly ConcurrentDictionary<long, Copy> _copies = [];
 
     public int Count => _copies.Count;
 
-    /// <summary>Copies a lease unless that has been done.</summary>
-    /// <returns>The id of the copy; 0 for none, because the original has ended.</returns>
+    /// <summary>Copies a lease unless it is already copied.</summary>
+    /// <returns>The id of the copy; 0 if the original lease has ended.</returns>
     public async Task<long> CopyAsync(long id, CancellationToken cancellationToken)
     {
         if (id == 0 || _copies.ContainsKey(id))
@@ -42,14 +42,14 @@ internal sealed class LeaseCopies(EtcdClient source, EtcdClient target, bool cop
         }
         catch (EtcdException e) when (e.Code == StatusCode.FailedPrecondition)
         {
-            // It exists: an earlier run has copied it.
+            // The lease already exists in the target, because an earlier run copied it.
         }
 
         _copies[id] = new Copy(original.GrantedTtl, RenewedMs: 0);
         return id;
     }
 
-    /// <summary>Renews the copies until it is cancelled.</summary>
+    /// <summary>Renews the copies until cancellation.</summary>
     /// <exception cref="EtcdException">A store cannot be reached, or a copy has ended too early.</exception>
     public async Task KeepAliveAsync(CancellationToken cancellationToken)
     {

@@ -14,7 +14,7 @@ internal static class StoreListing
     /// <summary>The page size for keys without values. etcd sets no limit of its own.</summary>
     private const int MaxPageKeys = 10_000;
 
-    /// <summary>Lists a range in the order of its keys, each as it is when its page is read.</summary>
+    /// <summary>Lists a range in key order. Each page shows the store at the time that page is read.</summary>
     public static async IAsyncEnumerable<KeyValue> ListAsync(
         EtcdClient store, KeySpan range, bool keysOnly, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
@@ -66,12 +66,12 @@ internal static class StoreListing
     private static async Task<KeyValue?> NextAsync(IAsyncEnumerator<KeyValue> items) => await items.MoveNextAsync() ? items.Current : null;
 }
 
-/// <summary>A key as two stores have it; null if a store lacks it.</summary>
+/// <summary>The same key in two stores. A side is null if that store lacks the key.</summary>
 internal readonly record struct KeyPair(KeyValue? Left, KeyValue? Right)
 {
     public ReadOnlyMemory<byte> Key => (Left ?? Right)!.Key;
 
-    /// <summary>Whether value and lease are the same. Revisions never are.</summary>
+    /// <summary>Whether the value and the lease are equal. Revisions are ignored, because they always differ between the stores.</summary>
     public bool AreEqual => (Left is null && Right is null)
         || (Left is not null && Right is not null && Left.Lease == Right.Lease && Left.Value.Span.SequenceEqual(Right.Value.Span));
 }

@@ -34,7 +34,7 @@ internal sealed class ClusterView
     /// <summary>The leader according to the node with the highest term; null if that node knows no leader.</summary>
     public string? Leader => Rows.Select(row => row.Status).OfType<NodeStatus>().MaxBy(status => (status.Term, status.Leader is { Length: > 0 }))?.Leader;
 
-    /// <summary>Whether the leader responds. If it has just died, the other nodes still name it.</summary>
+    /// <summary>Whether the leader responds. The other nodes may still report a leader that has just died.</summary>
     public bool HasReachableLeader => Rows.Any(row => row.Name == Leader && row.Status is not null);
 
     public long Term => Rows.Max(row => row.Status?.Term) ?? 0;
@@ -70,7 +70,7 @@ internal sealed class ClusterView
             : $"no node responded ({asked}). Is the cluster up, and are these its addresses (--endpoints)?";
     }
 
-    /// <summary>Which endpoints belong to which other clusters.</summary>
+    /// <summary>Describes which endpoints belong to which other clusters.</summary>
     public static string Describe(IReadOnlyList<ForeignNode> foreignNodes) =>
         string.Join("; ", foreignNodes.GroupBy(node => node.ClusterId, node => node.Address)
             .Select(cluster => $"{string.Join(", ", cluster)} {(cluster.Count() == 1 ? "belongs" : "belong")} to another cluster, {cluster.Key}"));
@@ -104,7 +104,7 @@ internal sealed class ClusterView
         bool IsForeign(StatusResponse response) => response.Status?.ClusterId is { } id && id != clusterId;
     }
 
-    /// <summary>The cluster that most endpoints belong to; of several, the one named first.</summary>
+    /// <summary>The cluster that most endpoints belong to; in a tie, the cluster of the earliest endpoint.</summary>
     private static string? MostCommonCluster(StatusResponse[] responses) =>
         responses.Select(response => response.Status?.ClusterId).OfType<string>().GroupBy(id => id).MaxBy(group => group.Count())?.Key;
 
@@ -170,7 +170,7 @@ internal sealed class ClusterView
 
         foreach (StatusResponse response in left)
         {
-            // A silent address gets a row only if the user named it: a default address may have no node.
+            // An endpoint that does not respond gets a row only if the user specified it, because some default endpoints usually have no node.
             if (response.Status is not null || hasExplicitEndpoints)
             {
                 rows.Add(new MemberRow(response.Status?.Name, response.Endpoint, response.Status, null, false));
@@ -191,7 +191,7 @@ internal sealed class ClusterView
 
     private sealed record StatusResponse(Uri Endpoint, NodeStatus? Status, RaftStoreException? Failure = null)
     {
-        /// <summary>Whether that member responded. A node that is still starting knows only its name.</summary>
+        /// <summary>Whether this response came from the given member. A node that is still starting knows only its name.</summary>
         public bool Is(ClusterMember member) => Status is not null && (Status.Id is null ? Status.Name == member.Name : Status.Id == member.Id);
     }
 }

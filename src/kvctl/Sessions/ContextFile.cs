@@ -10,7 +10,7 @@ namespace RaftStore.Kvctl.Sessions;
 /// <param name="CaFile">The file in <c>--cacert</c>; null for the system's trust store.</param>
 internal sealed record SavedContext(string Endpoints, string? ClusterId, string? CaFile);
 
-/// <summary>The saved contexts of a user: one JSON file that only the user can read. Fields of newer versions are kept.</summary>
+/// <summary>The saved contexts of a user: one JSON file that only the user can read. Fields written by newer kvctl versions are preserved.</summary>
 internal sealed class ContextFile
 {
     private const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
@@ -68,7 +68,7 @@ internal sealed class ContextFile
     }
 
     /// <summary>The context with that name.</summary>
-    /// <exception cref="UsageException">It does not exist.</exception>
+    /// <exception cref="UsageException">The context does not exist.</exception>
     public SavedContext Get(string name) => Contexts[name] is JsonObject context && Text(context, "endpoints") is { } endpoints
         ? new SavedContext(endpoints, Text(context, "clusterId"), Text(context, "cacert"))
         : throw new UsageException(Names.Count == 0
@@ -112,7 +112,7 @@ internal sealed class ContextFile
     }
 
     /// <summary>Forgets the tokens for these nodes.</summary>
-    /// <returns>False if there was none.</returns>
+    /// <returns>False if no token was saved for them.</returns>
     public bool RemoveTokens(IReadOnlyList<Uri> endpoints)
     {
         int before = Tokens.Count;
@@ -143,7 +143,7 @@ internal sealed class ContextFile
 
             IFileSystem files = LocalDisk.Open();
 
-            // The file may be a link, into a directory of dotfiles for example.
+            // The file may be a symbolic link, for example into a dotfiles directory.
             path = FileSystems.FollowLinks(path);
             string temporary = $"{path}.{Environment.ProcessId}.tmp";
             var options = new FileStreamOptions { Mode = FileMode.Create, Access = FileAccess.Write };

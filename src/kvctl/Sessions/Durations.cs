@@ -10,10 +10,10 @@ internal static class Durations
     public const int MaxTtlHours = 2_500_000;
 
     /// <summary>Reads a duration of at least 1 ms.</summary>
-    /// <param name="option">Its name, for errors.</param>
+    /// <param name="option">The option's name, for error messages.</param>
     /// <param name="text">The duration.</param>
-    /// <param name="maxHours">The longest one allowed.</param>
-    /// <exception cref="UsageException">The text is not such a duration.</exception>
+    /// <param name="maxHours">The longest allowed duration, in hours.</param>
+    /// <exception cref="UsageException">The text is not a valid duration.</exception>
     public static TimeSpan Parse(string option, string text, int maxHours = 24)
     {
         if (ApiDuration.TryParse(text, out long milliseconds) && milliseconds > 0 && milliseconds <= maxHours * 3_600_000L)

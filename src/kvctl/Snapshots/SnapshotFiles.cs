@@ -80,7 +80,7 @@ internal static class SnapshotFiles
         json.WriteEndArray();
     }
 
-    /// <summary>Checks a whole file, and passes what it holds to a function.</summary>
+    /// <summary>Verifies a whole snapshot file, and passes the result to <c>run</c>.</summary>
     private static int WithFile(Session session, string file, Func<BackupFile, int> run)
     {
         // Reading a pipe would wait for a writer.

@@ -43,7 +43,7 @@ internal static class SnapshotSave
         }
     }
 
-    /// <summary>The file to replace. A symbolic link stays, and its target is replaced.</summary>
+    /// <summary>The file to replace. For a symbolic link, this is the link's target, so that the link is preserved.</summary>
     private static string Find(string file)
     {
         if (file == "-")
@@ -71,7 +71,7 @@ internal static class SnapshotSave
         }
     }
 
-    /// <summary>Only its owner may read the file, because it holds the whole store.</summary>
+    /// <summary>Creates a file that only its owner may read, because a snapshot holds the whole store.</summary>
     private static IFile Create(IFileSystem files, string file, string temporary)
     {
         try

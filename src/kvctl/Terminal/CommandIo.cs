@@ -11,7 +11,7 @@ internal sealed record CommandIo
     /// <summary>The standard output, as bytes, so that values are written exactly.</summary>
     public required Stream Output { get; init; }
 
-    /// <summary>For messages and progress.</summary>
+    /// <summary>The standard error, for messages and progress.</summary>
     public required TextWriter Error { get; init; }
 
     /// <summary>Whether the output goes to a terminal.</summary>

@@ -11,10 +11,11 @@ internal static class Escape
     /// <summary>Escapes text for a terminal. Escaping twice changes nothing.</summary>
     public static string Terminal(string text) => Write(Encoding.UTF8.GetBytes(text), keepsLines: true);
 
-    /// <summary>For one item per line: every control character and the backslash are escaped, so that no two values look alike.</summary>
+    /// <summary>Escapes bytes for output with one item per line: every control character and the backslash are escaped, so that no two values look
+    /// alike.</summary>
     public static string Line(ReadOnlySpan<byte> bytes) => Write(bytes, keepsLines: false);
 
-    /// <summary>Escapes text for one item per line.</summary>
+    /// <summary>Escapes text for output with one item per line.</summary>
     public static string Line(string text) => Write(Encoding.UTF8.GetBytes(text), keepsLines: false);
 
     private static string Write(ReadOnlySpan<byte> bytes, bool keepsLines)

@@ -9,7 +9,7 @@ internal static class InputFile
     /// <summary>Reads a whole file.</summary>
     /// <param name="what">The content's name in errors, such as <c>the value</c>.</param>
     /// <param name="option">The option or argument that names the file.</param>
-    /// <exception cref="UsageException">It cannot be read, or is too long.</exception>
+    /// <exception cref="UsageException">The file cannot be read, or is too long.</exception>
     public static async Task<byte[]> ReadAsync(string what, string option, string path, CancellationToken cancellationToken)
     {
         try
@@ -24,7 +24,7 @@ internal static class InputFile
     }
 
     /// <summary>Reads to the end of a stream.</summary>
-    /// <exception cref="UsageException">It is too long.</exception>
+    /// <exception cref="UsageException">The input is too long.</exception>
     public static async Task<byte[]> ReadAsync(string what, Stream input, CancellationToken cancellationToken)
     {
         var bytes = new MemoryStream();

@@ -11,7 +11,7 @@ internal static class Json
 {
     private static readonly JsonWriterOptions Options = new() { Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
-    /// <summary>One object on one line.</summary>
+    /// <summary>Serializes one JSON object on one line.</summary>
     public static string Write(Action<Utf8JsonWriter> members)
     {
         var buffer = new ArrayBufferWriter<byte>();
@@ -25,7 +25,7 @@ internal static class Json
         return Encoding.UTF8.GetString(buffer.WrittenSpan);
     }
 
-    /// <summary>A record of the API on one line, with its line break.</summary>
+    /// <summary>Serializes an API record on one line, followed by a line break.</summary>
     public static string Line<T>(T value, JsonTypeInfo<T> type)
     {
         var buffer = new ArrayBufferWriter<byte>();

@@ -51,7 +51,7 @@ internal sealed partial class StandardOutput : Stream
     public override void Write(byte[] buffer, int offset, int count) => Write(buffer.AsSpan(offset, count));
 
     /// <inheritdoc/>
-    /// <exception cref="OutputException">It cannot be written.</exception>
+    /// <exception cref="OutputException">Standard output cannot be written.</exception>
     public override void Write(ReadOnlySpan<byte> buffer)
     {
         while (!buffer.IsEmpty)
@@ -66,7 +66,7 @@ internal sealed partial class StandardOutput : Stream
             int error = Marshal.GetLastPInvokeError();
             if (error == TryAgain)
             {
-                // Another program has made a shared terminal or pipe non-blocking, and it is full.
+                // Another program has made a shared terminal or pipe non-blocking, and its buffer is full.
                 Thread.Sleep(1);
             }
             else if (error != Interrupted)

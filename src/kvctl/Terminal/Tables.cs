@@ -35,7 +35,7 @@ internal static class Tables
             shown.RemoveAll(column => cells[0][column] == heading && TableWidth() > terminalWidth);
         }
 
-        // Only the widest column wraps, and only between words: a long line is better than half an address.
+        // Only the widest column wraps, and only between words: a long line is better than an address split across lines.
         int widest = shown.MaxBy(column => widths[column]);
         int minWidth = TableWidth() - widths[widest] + cells.SelectMany(row => row[widest].Split(' ')).Max(word => word.GetCellWidth());
         var table = new Table { Border = TableBorder.Simple };

@@ -17,7 +17,7 @@ internal static partial class TerminalSize
             return !isRedirected && Console.WindowWidth is > 0 and var width ? width : null;
         }
 
-        // Rows, columns, and two sizes in pixels.
+        // The winsize struct holds rows, columns, and the width and height in pixels.
         ushort* size = stackalloc ushort[4];
         return Ioctl(file, GetWindowSize, size) == 0 && size[1] > 0 ? size[1] : null;
     }

@@ -3,10 +3,10 @@ namespace RaftStore.Kvctl.Terminal;
 /// <summary>Word wrapping and plurals.</summary>
 internal static class Words
 {
-    /// <summary>"1 key", "2 keys".</summary>
+    /// <summary>Formats a count with its noun, as in "1 key" or "2 keys".</summary>
     public static string Count(long count, string noun) => string.Create(CultureInfo.InvariantCulture, $"{count} {noun}{(count == 1 ? "" : "s")}");
 
-    /// <summary>Breaks lines so that they fit a width. A word that is longer than that stays whole.</summary>
+    /// <summary>Breaks lines so that they fit a width. A word that is longer than the width stays whole.</summary>
     public static string Wrap(string text, int width) => string.Join('\n', text.Split('\n').Select(line => WrapLine(line, width)));
 
     private static string WrapLine(string line, int width)
