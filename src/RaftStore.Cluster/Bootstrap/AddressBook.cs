@@ -2,16 +2,17 @@ using System.Collections.Immutable;
 
 namespace RaftStore.Cluster.Bootstrap;
 
-/// <summary>Addresses where DNS found nodes, by name. They are only hints for connecting, because every handshake checks the cluster and both ids.</summary>
+/// <summary>The addresses at which DNS found each node, by node name. They are only hints, because every handshake checks the cluster id and both node
+/// ids.</summary>
 internal sealed class AddressBook
 {
     private ImmutableSortedDictionary<string, ImmutableArray<string>> _addresses = ImmutableSortedDictionary.Create<string,
         ImmutableArray<string>>(StringComparer.Ordinal);
 
-    /// <summary>The addresses of a node, the one it gives itself first; none if it was not found.</summary>
+    /// <summary>The addresses of a node, starting with the address that it advertises; empty if the node was not found.</summary>
     public ImmutableArray<string> Find(string name) => Volatile.Read(ref _addresses).GetValueOrDefault(name, []);
 
-    /// <summary>Records what a round found. A node that was not found keeps its old addresses.</summary>
+    /// <summary>Records the results of a discovery round. A node that was not found keeps its old addresses.</summary>
     public void Note(IEnumerable<ProbeResult> results)
     {
         var addresses = _addresses;

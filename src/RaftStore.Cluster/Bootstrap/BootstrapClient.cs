@@ -10,7 +10,7 @@ namespace RaftStore.Cluster.Bootstrap;
 
 /// <summary>Carries the messages of <see cref="BootstrapProtocol"/> over the peer port, and makes identities durable. Each initial member connects to every
 /// other one and exchanges statuses, regularly and after every change. A formed node opens no connections, but still responds. So a node that was down learns
-/// that all have confirmed, and one that lost its disk learns that it must not come back.</summary>
+/// that all initial members have confirmed, and a node that lost its disk learns that it must not come back.</summary>
 internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
 {
     /// <summary>Time between two exchanges with an initial member if nothing changes, in milliseconds.</summary>
@@ -32,7 +32,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
     private readonly LogThrottle _unknownSenders = new(intervalMs: 10_000);
     private readonly HashSet<PeerSocket> _dialled = [];
 
-    // Under _gate.
+    // Guarded by _gate.
     private Action<BootstrapStep>? _onCompleted;
     private Action<StorageException>? _onFailed;
     private long _changes;
@@ -43,7 +43,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
     private string _loggedDetail = "";
     private long _loggedMs = long.MinValue;
 
-    /// <summary>Creates the client. It responds at once, and connects to others after <see cref="Start"/>.</summary>
+    /// <summary>Creates the client. The client responds at once, but connects to other nodes only after <see cref="Start"/>.</summary>
     /// <param name="self">This node; it may have no id yet.</param>
     /// <param name="initialMembers">The initial members, or for a formed node the members of its cluster.</param>
     /// <param name="identity">The identity on disk.</param>
@@ -77,7 +77,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
         }
     }
 
-    /// <summary>The other initial members, if one of them belongs to a formed cluster; otherwise none.</summary>
+    /// <summary>The other initial members if any of them belongs to a formed cluster; otherwise an empty list.</summary>
     public IReadOnlyList<Member> OthersIfFormed
     {
         get
@@ -111,7 +111,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
         }
     }
 
-    /// <summary>Responds to an initial member for as long as it asks. Blocks, so it runs on the connection's own thread.</summary>
+    /// <summary>Responds to an initial member until its requests stop. Blocks, so it runs on the connection's own thread.</summary>
     /// <exception cref="HandshakeException">The message is not a status, or not from the node that the handshake named.</exception>
     /// <exception cref="SocketException">The connection broke.</exception>
     public void Serve(PeerSocket socket, string sender)
@@ -159,7 +159,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
         }
     }
 
-    /// <summary>The first hexadecimal digit is never 0. etcdctl would leave that out, and show another cluster id than kvctl does.</summary>
+    /// <summary>A random id whose first hexadecimal digit is not 0. etcdctl omits a leading 0, so it would show a different cluster id than kvctl.</summary>
     private static ulong NextRandom() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | (1UL << 60);
 
     private BootstrapStatus Respond(BootstrapStatus status)
@@ -176,7 +176,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
         }
     }
 
-    /// <summary>Under <see cref="_gate"/>.</summary>
+    /// <summary>The caller must hold <see cref="_gate"/>.</summary>
     private void Take(BootstrapStatus status)
     {
         if (_protocol.Receive(status, Environment.TickCount64))
@@ -189,8 +189,8 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
         NoteProgress();
     }
 
-    /// <summary>Carries out the protocol's steps until it has to wait or is over. Under <see cref="_gate"/>: no message may leave while an identity is being
-    /// written to disk.</summary>
+    /// <summary>Runs the protocol's steps until the protocol must wait or ends. The caller must hold <see cref="_gate"/>, because no message may be sent while
+    /// an identity is being written to disk.</summary>
     private void Drive()
     {
         if (_isOver || _isStopped)
@@ -302,7 +302,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
         }
     }
 
-    /// <summary>Sends this node's status, receives the other one's, and waits until it is time for the next exchange.</summary>
+    /// <summary>Sends this node's status, receives the peer's status, and waits until it is time for the next exchange.</summary>
     /// <returns>True if the other side now knows that this node is formed or stopping, so that no more exchanges are needed.</returns>
     private bool ExchangeOnce(PeerSocket socket, Member other)
     {

@@ -8,8 +8,8 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Cluster.Bootstrap;
 
-/// <summary>Gets this node into a cluster: it bootstraps one with the nodes in a list, joins a running one, or decides between the two through DNS. Afterwards
-/// it keeps responding to initial members, and finds members that have moved.</summary>
+/// <summary>Gets this node into a cluster: bootstraps a new cluster from a list of nodes, joins a running cluster, or uses DNS to choose between the two.
+/// Afterwards it keeps responding to initial members, and finds members that have moved.</summary>
 internal sealed class Bootstrapper : IDisposable
 {
     /// <summary>How often an initial member without data asks a running cluster whether it was added there, and the timeout of that probe, in
@@ -37,11 +37,11 @@ internal sealed class Bootstrapper : IDisposable
 
     /// <summary>Prepares everything, but does not connect yet.</summary>
     /// <param name="directory">The open data directory; the caller still owns it.</param>
-    /// <param name="identity">The identity in it; null if it is empty.</param>
+    /// <param name="identity">The identity in the data directory; null if the directory is empty.</param>
     /// <param name="initialMembers">The list from <c>--cluster</c>, or this node alone.</param>
     /// <param name="network">What the peer connections need.</param>
     /// <param name="run">Called with the durable identity once this node belongs to a cluster; it may block.</param>
-    /// <param name="fail">Called if this node can never belong to one.</param>
+    /// <param name="fail">Called if this node can never belong to a cluster.</param>
     public Bootstrapper(ServerSettings settings, DataDirectory directory, NodeIdentity? identity, Configuration initialMembers, PeerNetwork network,
         ILogger log, Action<NodeIdentity> run, Action<Exception> fail)
     {
@@ -124,7 +124,7 @@ internal sealed class Bootstrapper : IDisposable
         _discovery?.Settle();
     }
 
-    /// <summary>Addresses where DNS found that node. Also starts another search, because the caller could not reach it at its known address.</summary>
+    /// <summary>Addresses where DNS found the named node. Also starts a new search, because the caller could not reach the known address.</summary>
     public IReadOnlyList<string> FindMoved(string name)
     {
         if (_discovery is null)
@@ -165,8 +165,8 @@ internal sealed class Bootstrapper : IDisposable
         }
     }
 
-    /// <summary>Joins the formed cluster of the other initial members, if it has a learner for this node. So a node with <c>--cluster</c> can also come back
-    /// after a lost disk.</summary>
+    /// <summary>Joins the formed cluster of the other initial members, if this node was added there as a learner. This lets a node started with
+    /// <c>--cluster</c> rejoin after losing its disk.</summary>
     /// <returns>True if this node joins.</returns>
     private async Task<bool> JoinIfExpectedAsync()
     {
@@ -255,7 +255,7 @@ internal sealed class Bootstrapper : IDisposable
         _state.BootstrapAborted();
     }
 
-    /// <summary>Asks the cluster in the background, and runs the node once it has joined.</summary>
+    /// <summary>Sends join requests in the background, and runs the node once it has joined.</summary>
     private void Join()
     {
         if (_directory.Identity is not null)
@@ -300,7 +300,7 @@ internal sealed class Bootstrapper : IDisposable
             return;
         }
 
-        // Not on this thread, which has to serve other initial members.
+        // Start the node on a new thread, because this thread has to serve other initial members.
         Thread thread = new(() => RunAfterBootstrap(step.Identity!)) { IsBackground = true, Name = "node start" };
         thread.Start();
     }

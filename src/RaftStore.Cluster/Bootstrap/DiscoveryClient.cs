@@ -9,7 +9,7 @@ namespace RaftStore.Cluster.Bootstrap;
 /// on its own thread.</summary>
 internal sealed class DiscoveryClient : IDisposable
 {
-    /// <summary>Time between two rounds, in milliseconds, shortened at random by up to a half so that nodes do not ask in step.</summary>
+    /// <summary>Time between two rounds, in milliseconds. Random jitter shortens it by up to half, so that nodes do not probe at the same time.</summary>
     private const int PauseMs = 1000;
 
     /// <summary>Time between two rounds once this node has a cluster, in milliseconds. A member that does not respond may be away for days.</summary>
@@ -27,7 +27,7 @@ internal sealed class DiscoveryClient : IDisposable
     private readonly Thread _thread;
     private volatile string _detail = "looking for other nodes through DNS";
 
-    // Under _gate.
+    // Guarded by _gate.
     private Action<DiscoveryStep>? _conclude;
     private bool _isWanted;
     private long _lastRoundMs = long.MinValue;
@@ -85,7 +85,7 @@ internal sealed class DiscoveryClient : IDisposable
         }
     }
 
-    /// <summary>Ends after the current round.</summary>
+    /// <summary>Stops discovery after the current round.</summary>
     public void Dispose()
     {
         lock (_gate)
@@ -170,7 +170,7 @@ internal sealed class DiscoveryClient : IDisposable
             thread.Start();
         }
 
-        // Connecting and responding have a timeout each; only a resolver that hangs takes longer.
+        // The connect and the response each have their own timeout. Only a hanging resolver takes longer than both together.
         long deadlineMs = Environment.TickCount64 + (2 * ResponseTimeoutMs);
         foreach (Thread thread in threads)
         {

@@ -17,7 +17,7 @@ internal sealed class DnsServerResolver(IPEndPoint server) : IHostResolver
         Timeout = TimeSpan.FromSeconds(1),
         Retries = 1,
 
-        // The size that passes every network unfragmented (DNS flag day 2020).
+        // The largest response size that crosses networks without fragmentation (DNS flag day 2020).
         ExtendedDnsBufferSize = 1232,
     });
 

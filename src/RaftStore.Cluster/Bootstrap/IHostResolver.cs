@@ -6,7 +6,7 @@ namespace RaftStore.Cluster.Bootstrap;
 /// <summary>Resolves a name to addresses, with the system's resolver or a given DNS server.</summary>
 internal interface IHostResolver
 {
-    /// <summary>Returns all addresses of the name. If a server does not respond, it blocks for a few seconds at most.</summary>
+    /// <summary>Returns all addresses of the name. If a server does not respond, the call blocks for a few seconds at most.</summary>
     /// <exception cref="SocketException">The name has no address, or no server responded.</exception>
     IReadOnlyList<IPAddress> Resolve(string name);
 }

@@ -60,7 +60,7 @@ internal sealed class JoinClient : IDisposable
     /// <summary>What this node is waiting for, in one sentence. Any thread may read it.</summary>
     public string Detail => _detail;
 
-    /// <summary>Asks until there is a final response.</summary>
+    /// <summary>Repeats the join request until the cluster accepts or permanently refuses it.</summary>
     /// <returns>This node's identity in the cluster; null if <see cref="Dispose"/> was called first.</returns>
     /// <exception cref="DataDirectoryException">The cluster refuses this node for good.</exception>
     public async Task<NodeIdentity?> RunAsync()
@@ -101,7 +101,7 @@ internal sealed class JoinClient : IDisposable
                 return Read(text);
             }
 
-            // The detail of a node that is not ready describes what it waits for, which may be this node.
+            // Ignore the detail text of a node that is not ready: it says what that node waits for, which may be this node.
             ProblemResponse? problem = ReadProblem(text);
             string reason = problem?.Type == ErrorTypes.NotReady ? "it is not in a cluster yet, or has no leader"
                 : problem?.Detail ?? $"it answered {(int)response.StatusCode}";

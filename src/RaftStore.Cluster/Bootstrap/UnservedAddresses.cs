@@ -4,13 +4,13 @@ using RaftStore.Cluster.Settings;
 
 namespace RaftStore.Cluster.Bootstrap;
 
-/// <summary>With IPv4 and IPv6 together, DNS lists a node twice, but it may listen on one family only. Bootstrapping waits for every listed address. So each
-/// node names its addresses of the other family, and the others do not wait for those.</summary>
+/// <summary>DNS lists a dual-stack node with an IPv4 and an IPv6 address, but the node may listen on only one. Bootstrapping waits for every listed address. So
+/// each node reports the addresses that it does not listen on, and the other nodes skip them.</summary>
 internal static class UnservedAddresses
 {
     private const int MaxCount = 32;
 
-    /// <summary>This machine's addresses in the family that a peer port does not serve. <c>[::]</c> serves both.</summary>
+    /// <summary>This machine's addresses in the IP family (IPv4 or IPv6) that the peer port does not listen on. <c>[::]</c> listens on both.</summary>
     public static string[] Of(string peerListen) => HostPort.TryParse(peerListen, out HostPort listen) && listen.Address is { } bound
         && !bound.Equals(IPAddress.IPv6Any)
         ? [.. NetworkInterface.GetAllNetworkInterfaces().SelectMany(link => link.GetIPProperties().UnicastAddresses).Select(own => own.Address)

@@ -6,7 +6,7 @@ namespace RaftStore.Cluster.Faults;
 /// added.</summary>
 internal sealed class DelayLine : IDisposable
 {
-    /// <summary>The most bytes that may wait. More are refused, as a full network buffer would.</summary>
+    /// <summary>The capacity in bytes. When it is reached, new actions are refused, like packets at a full network buffer.</summary>
     public const long MaxBytes = 64 << 20;
 
     private readonly object _gate = new();
@@ -16,7 +16,6 @@ internal sealed class DelayLine : IDisposable
     private long _bytes;
     private bool _isStopped;
 
-    /// <summary>Starts the thread.</summary>
     public DelayLine()
     {
         _thread = new Thread(Run) { IsBackground = true, Name = "raftstore-delays" };
@@ -25,9 +24,9 @@ internal sealed class DelayLine : IDisposable
 
     /// <summary>Schedules an action.</summary>
     /// <param name="delayMs">The delay in milliseconds.</param>
-    /// <param name="bytes">The memory it holds while it waits.</param>
+    /// <param name="bytes">The memory that the action holds while it waits.</param>
     /// <param name="happen">The action; it must not block.</param>
-    /// <returns>False if too much is waiting already.</returns>
+    /// <returns>False if the delay line is full.</returns>
     public bool TryAdd(int delayMs, int bytes, Action happen)
     {
         lock (_gate)

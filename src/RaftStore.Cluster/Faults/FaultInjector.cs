@@ -4,9 +4,9 @@ using RaftStore.Node.Runtime;
 
 namespace RaftStore.Cluster.Faults;
 
-/// <summary>Injects faults into one node: it loses or delays frames to and from other members, slows down log writes, or changes the speed of the
-/// clock. It wraps the node's interfaces; the node does not know about it.</summary>
-/// <remarks>It touches only frames between members, not connections: the other side notices nothing but silence, as with a cut network.</remarks>
+/// <summary>Injects faults into one node: it loses or delays frames to and from other members, slows down log writes, or changes the speed of the clock. It
+/// wraps the node's interfaces; the node does not know about it.</summary>
+/// <remarks>Faults affect only frames between members. Connections stay open, so the peer sees only silence, as in a network partition.</remarks>
 internal sealed class FaultInjector : IDisposable
 {
     private readonly Lock _gate = new();
@@ -79,7 +79,7 @@ internal sealed class FaultInjector : IDisposable
         return null;
     };
 
-    /// <summary>Lets the plan slow down that runtime's log writes.</summary>
+    /// <summary>Lets the fault plan slow down the log writes of the given runtime.</summary>
     public void Drive(NodeRuntime runtime)
     {
         lock (_gate)

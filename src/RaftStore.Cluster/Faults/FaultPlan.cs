@@ -4,11 +4,11 @@ using RaftStore.Node;
 namespace RaftStore.Cluster.Faults;
 
 /// <summary>What happens to frames between this node and another one, in one direction.</summary>
-/// <param name="Drops">True to lose them.</param>
-/// <param name="DelayMs">Delay of the other frames, in milliseconds. Their order stays the same.</param>
+/// <param name="Drops">True to drop the frames.</param>
+/// <param name="DelayMs">Delay of frames that are not dropped, in milliseconds. Their order stays the same.</param>
 internal readonly record struct PeerFault(bool Drops, int DelayMs)
 {
-    /// <summary>True if nothing happens to them.</summary>
+    /// <summary>True if frames are neither dropped nor delayed.</summary>
     public bool IsNone => !Drops && DelayMs == 0;
 }
 
@@ -23,7 +23,6 @@ internal sealed record FaultPlan
 
     private static readonly ImmutableSortedDictionary<string, PeerFault> NoFaults = ImmutableSortedDictionary.Create<string, PeerFault>(StringComparer.Ordinal);
 
-    /// <summary>No faults.</summary>
     public static readonly FaultPlan None = new();
 
     /// <summary>Faults for frames that this node sends, by the receiver's name.</summary>
@@ -41,7 +40,7 @@ internal sealed record FaultPlan
     /// <summary>True if there are no faults.</summary>
     public bool IsNone => To.IsEmpty && From.IsEmpty && LogStallMs == 0 && TickFactor == 1;
 
-    /// <summary>The plan after a change. What the change does not mention stays.</summary>
+    /// <summary>Returns this plan with a change applied. Faults that the change does not mention are kept.</summary>
     public FaultPlan With(FaultChange change) => new()
     {
         To = With(To, change.To, change.Fault),
@@ -72,8 +71,7 @@ internal sealed record FaultPlan
 /// <summary>One request to change the faults.</summary>
 /// <param name="To">Receivers, by name.</param>
 /// <param name="From">Senders, by name.</param>
-/// <param name="Fault">What happens to frames between them and this node; an empty fault clears the previous one.</param>
+/// <param name="Fault">What happens to frames between those nodes and this node; an empty fault clears the previous fault.</param>
 /// <param name="LogStallMs">Delay of log writes, in milliseconds; null leaves it as it is.</param>
-/// <param name="TickFactor">The clock's speed, from <see cref="NodeClock.MinFactor"/> to <see cref="NodeClock.MaxFactor"/>; null leaves it as it
-/// is.</param>
+/// <param name="TickFactor">The clock's speed, from <see cref="NodeClock.MinFactor"/> to <see cref="NodeClock.MaxFactor"/>; null leaves it as it is.</param>
 internal sealed record FaultChange(IReadOnlyList<string> To, IReadOnlyList<string> From, PeerFault Fault, int? LogStallMs, double? TickFactor);

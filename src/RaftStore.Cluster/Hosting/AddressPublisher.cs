@@ -5,8 +5,8 @@ using RaftStore.Node.Runtime;
 
 namespace RaftStore.Cluster.Hosting;
 
-/// <summary>After each start, tells the cluster this node's addresses if they changed, so that a node can come back on another machine or port
-/// without an operator. It does so once: addresses that an operator sets later stay.</summary>
+/// <summary>After each start, tells the cluster this node's addresses if they changed, so that a node can come back on another machine or port without an
+/// operator. This happens once per start, so addresses that an operator sets later are not overwritten.</summary>
 internal sealed class AddressPublisher : IDisposable
 {
     /// <summary>Time between two checks, in milliseconds.</summary>
@@ -54,7 +54,7 @@ internal sealed class AddressPublisher : IDisposable
         bool isClientNew = !string.Equals(entry.ClientAddress, self.ClientAddress, StringComparison.OrdinalIgnoreCase)
             && ClientUrl.TryParse(self.ClientAddress, out ClientUrl client) && client.Endpoint.Port != 0;
 
-        // An initial member's entry has no client address. The others learn it from handshakes, so a missing one needs no log entry.
+        // An initial member's entry has no client address. Peers learn that address from handshakes, so a missing address needs no log entry.
         bool isWorthIt = isPeerNew || (isClientNew && entry.ClientAddress.Length > 0);
         return isWorthIt ? new UpdateMember(self.Id, isPeerNew ? self.PeerAddress : null, isClientNew ? self.ClientAddress : null, Instance: null) : null;
     }

@@ -5,7 +5,7 @@ namespace RaftStore.Cluster.Hosting;
 /// <remarks>Not thread-safe.</remarks>
 internal sealed class LeaderChangeFilter(NodeId leader, long term)
 {
-    /// <summary>An election takes a few messages and disk writes. If there is no leader for longer, requests wait noticeably.</summary>
+    /// <summary>The time allowed for a normal election (a few messages and disk writes). Without a leader for longer, requests wait noticeably.</summary>
     public const int ElectionMs = 500;
 
     private NodeId _leader = leader;

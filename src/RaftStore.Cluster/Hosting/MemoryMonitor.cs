@@ -6,15 +6,15 @@ using RaftStore.Node.Runtime;
 
 namespace RaftStore.Cluster.Hosting;
 
-/// <summary>Keeps garbage from pushing the process beyond its memory budget, and tells the node if memory runs short all the same. A leader then refuses
+/// <summary>Keeps garbage from pushing the process beyond its memory budget, and tells the node if memory runs short anyway. A leader then refuses
 /// puts.</summary>
-/// <remarks>That is the last resort. Usually the quota keeps the store within the budget, but not before rules version 3, and not on a node that is smaller
-/// than the cluster knows.</remarks>
+/// <remarks>Refusing puts is the last resort. Usually the quota keeps the store within the budget, but not before rules version 3, and not on a node that has
+/// less memory than the cluster assumes.</remarks>
 internal sealed class MemoryMonitor : IDisposable
 {
     private const int IntervalMs = 50;
 
-    /// <summary>After a forced collection, the next one waits this many times as long as that one took.</summary>
+    /// <summary>The pause after a forced garbage collection, as a multiple of that collection's duration.</summary>
     private const int PauseFactor = 10;
 
     private readonly Replica _replica;
@@ -26,12 +26,12 @@ internal sealed class MemoryMonitor : IDisposable
     private bool _isLow;
     private long _nextCollectionMs;
 
-    // Resident memory besides the store, and the live heap, after the last forced collection.
+    // Both measured after the last forced collection: resident memory excluding the store, and the live heap.
     private long _collectedBytes;
     private long _liveHeapBytes;
 
     /// <summary>Starts monitoring.</summary>
-    /// <param name="tuning">Null in an embedded server. It shares the heap with its host, so it forces no collection and counts only the store.</param>
+    /// <param name="tuning">Null in an embedded server, which shares its host's heap. The monitor then forces no collection and counts only the store.</param>
     public MemoryMonitor(Replica replica, MemoryBudget budget, IProcessTuning? tuning, ILogger log)
     {
         (_replica, _budget, _tuning, _log) = (replica, budget, tuning, log);
@@ -41,7 +41,7 @@ internal sealed class MemoryMonitor : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _timer.Dispose();
 
-    /// <summary>Whether memory is short. Two thresholds keep that from flapping.</summary>
+    /// <summary>Whether memory is short. Two thresholds keep the result from flapping.</summary>
     /// <param name="limits">The cluster's settings; null while the node has no state.</param>
     internal static bool IsLow(MemoryBudget budget, KvLimits? limits, long storeBytes, long liveHeapBytes, bool wasLow)
     {
@@ -75,10 +75,10 @@ internal sealed class MemoryMonitor : IDisposable
         }
     }
 
-    /// <summary>The collector knows nothing of the store, and would let garbage fill the machine.</summary>
+    /// <summary>Forces a collection when needed. The garbage collector does not see the store's memory, and would let garbage fill the machine.</summary>
     private void CollectIfDue(long storeBytes)
     {
-        // Asking the system is slow, and needless while most of the budget is free.
+        // Reading the working set from the OS is slow, and unnecessary while most of the budget is free.
         if (_tuning is null || (!_isLow && storeBytes + GC.GetTotalMemory(forceFullCollection: false) < _budget.TotalBytes / 16))
         {
             return;

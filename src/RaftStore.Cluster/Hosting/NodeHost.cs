@@ -58,7 +58,7 @@ internal sealed class NodeHost : IAsyncDisposable
     private int _isRemoved;
 
     /// <summary>Prepares a node; touches neither disk nor network.</summary>
-    /// <param name="onFatal">Called at most once, from any thread, when the node has failed and is silent.</param>
+    /// <param name="onFatal">Called at most once, from any thread, when the node has failed and sends nothing more.</param>
     public NodeHost(ServerSettings settings, ILoggerFactory loggers, Action<Exception> onFatal)
     {
         _settings = settings;
@@ -86,7 +86,7 @@ internal sealed class NodeHost : IAsyncDisposable
         }
     }
 
-    /// <summary>Holds the data directory.</summary>
+    /// <summary>The file system that holds the data directory.</summary>
     public IFileSystem Files { get; init; } = FileSystems.Default;
 
     /// <summary>Lets the node tune its process; null if the node does not own the process.</summary>
@@ -118,7 +118,7 @@ internal sealed class NodeHost : IAsyncDisposable
     /// <summary>Cancelled by a fatal error. Every client connection must be aborted then.</summary>
     public CancellationToken Failed => _failed.Token;
 
-    /// <summary>The node's clock. Deadlines passed to the node are times on it.</summary>
+    /// <summary>The node's clock. All deadlines passed to the node refer to this clock.</summary>
     public NodeClock Clock { get; } = new();
 
     /// <summary>Counts the clients that sent requests lately.</summary>
@@ -213,8 +213,8 @@ internal sealed class NodeHost : IAsyncDisposable
     /// <param name="timeoutMs">Timeout in milliseconds.</param>
     internal Task<PeerProbe> ProbeAsync(string peer, int timeoutMs) => PeerProbe.AskAsync(Running?.Transport.Self ?? _self, peer, timeoutMs, _network.Sockets);
 
-    /// <summary>If this node leads, transfers leadership to another voter. This takes at most the minimum election timeout. If it fails, the others
-    /// simply hold an election. A second call waits for the first.</summary>
+    /// <summary>If this node leads, transfers leadership to another voter. This takes at most the minimum election timeout. If the transfer fails, the other
+    /// voters hold an election. A second call waits for the first.</summary>
     public Task TransferLeadershipAsync()
     {
         lock (_gate)
@@ -234,7 +234,7 @@ internal sealed class NodeHost : IAsyncDisposable
         NodeLog.TransferredLeadership(_log, outcome.Result, outcome.Member);
     }
 
-    /// <summary>Finishes pending work for at most <paramref name="limit"/>, syncs, closes. A second call waits for the first.</summary>
+    /// <summary>Finishes pending work within <paramref name="limit"/>, then syncs and closes the node. A second call waits for the first.</summary>
     public Task StopAsync(TimeSpan limit)
     {
         lock (_gate)
@@ -357,12 +357,12 @@ internal sealed class NodeHost : IAsyncDisposable
             _listener?.Dispose();
             Running?.Halt(failure);
 
-            // A stack trace helps only with our own bugs. Elsewhere it would bury the line that says what to do.
+            // Log a stack trace only for our own bugs. For a storage error it would bury the line that says what to do.
             NodeLog.Fatal(_log, failure.Message, failure is StorageException ? null : failure);
         }
         catch (Exception secondary) when (secondary is OutOfMemoryException or AggregateException)
         {
-            // The owner must hear of the failure even so. Cancel and the loggers wrap what their callbacks throw.
+            // _onFatal must run even if the cleanup above fails. Cancel and the loggers wrap their callbacks' exceptions in an AggregateException.
         }
 
         _onFatal(failure);
@@ -416,7 +416,7 @@ internal sealed class NodeHost : IAsyncDisposable
         _directory?.Dispose();
     }
 
-    /// <summary>The configuration with client addresses filled in; remade when either changes.</summary>
+    /// <summary>The configuration with client addresses filled in. It is rebuilt when the configuration or an address changes.</summary>
     private sealed class MembersView
     {
         private readonly Configuration _configuration;

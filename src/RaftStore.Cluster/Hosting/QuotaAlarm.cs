@@ -2,7 +2,7 @@ using RaftStore.Kv.Reads;
 
 namespace RaftStore.Cluster.Hosting;
 
-/// <summary>Logs when the store is nearly full, before puts are refused. Two thresholds keep it from repeating itself. Not thread-safe.</summary>
+/// <summary>Logs when the store is nearly full, before puts are refused. Two thresholds prevent repeated warnings. Not thread-safe.</summary>
 /// <param name="ownBytes">The node's own quota; 0 for none.</param>
 internal sealed class QuotaAlarm(ILogger log, long ownBytes)
 {

@@ -3,7 +3,7 @@ using RaftStore.Kv.Reads;
 namespace RaftStore.Cluster.Hosting;
 
 /// <summary>How full the store is on this node.</summary>
-/// <param name="UsedBytes">The bytes that count towards that quota and cannot be reclaimed to make space for puts.</param>
+/// <param name="UsedBytes">The bytes that count towards the quota and cannot be reclaimed to make space for puts.</param>
 /// <param name="LimitBytes">The cluster's quota or the node's own, whichever is closer to being reached.</param>
 /// <param name="IsReadOnly">True if the cluster refuses every put.</param>
 internal readonly record struct QuotaUse(long UsedBytes, long LimitBytes, bool IsReadOnly)
@@ -17,7 +17,7 @@ internal readonly record struct QuotaUse(long UsedBytes, long LimitBytes, bool I
     /// <summary>True if puts are refused, or soon will be.</summary>
     public bool HasAlarm => IsReadOnly || IsNearlyFull;
 
-    /// <summary>Measures a state.</summary>
+    /// <summary>Measures the quota use of a view of the store.</summary>
     /// <param name="ownBytes">The node's own quota; 0 for none.</param>
     public static QuotaUse Of(KvView view, long ownBytes)
     {

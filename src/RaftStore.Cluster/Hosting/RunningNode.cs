@@ -43,10 +43,8 @@ internal sealed class RunningNode : IDisposable
         _directory = settings.DataPath;
     }
 
-    /// <summary>The node's identity.</summary>
     public NodeIdentity Identity { get; }
 
-    /// <summary>The node's replica.</summary>
     public Replica Replica { get; }
 
     /// <summary>The connections to its peers.</summary>
@@ -98,7 +96,7 @@ internal sealed class RunningNode : IDisposable
     }
 
     /// <summary>Refuses new requests, finishes pending ones for at most <paramref name="limit"/>, syncs, and stops every thread.</summary>
-    /// <exception cref="StorageIoException">The disk hangs, so the last entries are not synced and a thread still waits for it.</exception>
+    /// <exception cref="StorageIoException">The disk hangs, so the last entries are not synced and a thread still waits for the disk.</exception>
     public void Stop(TimeSpan limit)
     {
         Replica.BeginShutdown();
@@ -127,8 +125,8 @@ internal sealed class RunningNode : IDisposable
         _log.Dispose();
     }
 
-    /// <summary>Addresses to try for a member: from the configuration, from <c>--cluster</c>, then from DNS, so that machines can move. A wrong one
-    /// does no harm, because the handshake checks the cluster and both ids.</summary>
+    /// <summary>Addresses to try for a member: from the configuration, from <c>--cluster</c>, then from DNS, so that machines can move. A wrong address does no
+    /// harm, because the handshake checks the cluster id and both node ids.</summary>
     private static List<string> AddressesOf(Member member, ServerSettings settings, Func<string, IReadOnlyList<string>> findMoved) =>
     [
         .. settings.InitialMembers

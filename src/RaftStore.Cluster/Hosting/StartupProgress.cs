@@ -6,7 +6,7 @@ namespace RaftStore.Cluster.Hosting;
 /// at any time.</summary>
 internal sealed class StartupProgress(ILogger log)
 {
-    /// <summary>Time between two log lines; a shorter start logs none.</summary>
+    /// <summary>Time between two log lines. A startup that is faster than this logs no progress.</summary>
     private const long IntervalMs = 5000;
 
     private long _loggedMs = Environment.TickCount64;

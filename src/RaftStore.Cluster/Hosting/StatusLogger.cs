@@ -5,8 +5,8 @@ using RaftStore.Node.Runtime;
 
 namespace RaftStore.Cluster.Hosting;
 
-/// <summary>Logs changes of the node's status. It polls ten times a second, so that the event loop never waits for a log line. A role held for less than
-/// that may go unlogged, but its term is always logged.</summary>
+/// <summary>Logs changes of the node's status. It polls ten times a second, so that the event loop never waits for a log line. A role that the node holds only
+/// between two polls may not be logged, but its term always is.</summary>
 internal sealed class StatusLogger : IDisposable
 {
     private const int IntervalMs = 100;
@@ -24,7 +24,7 @@ internal sealed class StatusLogger : IDisposable
     private RulesVersion _rules;
 
     /// <summary>Starts polling.</summary>
-    /// <param name="nameOf">The node's name as its connections know it, or null. A new leader may not be in this node's configuration yet.</param>
+    /// <param name="nameOf">Returns a peer's name from its connections, or null. A new leader may not be in this node's configuration yet.</param>
     /// <param name="onRemoved">Called when the cluster has removed this node, with the source of that information.</param>
     public StatusLogger(Replica replica, Func<NodeId, string?> nameOf, ServerSettings settings, ILogger log, Action<string> onRemoved)
     {

@@ -3,24 +3,24 @@ namespace RaftStore.Cluster.Limits;
 /// <summary>An owner of permits that can release them only when its client reads.</summary>
 internal interface IEvictable
 {
-    /// <summary>How many bytes its client has taken so far.</summary>
+    /// <summary>How many bytes have been sent to the owner's client so far.</summary>
     long SentBytes { get; }
 
-    /// <summary>Closes its connection, which ends its permits. Must not block.</summary>
+    /// <summary>Closes the owner's connection, which releases its permits. Must not block.</summary>
     void Evict();
 }
 
 /// <summary>One share of the <see cref="MemoryBudget"/>. Code that is about to hold memory for a client acquires a permit first. Thread-safe.</summary>
 /// <remarks>An owner, such as a connection, gets a further permit only while it holds less than is free: the dynamic threshold of Choudhury and Hahne (1998).
-/// Permits of more than a quarter of the share come on top of it, for one owner at a time. An owner that makes no progress while others wait is evicted.
-/// </remarks>
+/// Permits of more than a quarter of the share are granted in addition to the share, to one owner at a time. An owner that makes no progress while others wait
+/// is evicted. </remarks>
 /// <param name="capacityBytes">The size of the share.</param>
-/// <param name="stallTimeoutMs">How long an <see cref="IEvictable"/> may take for <see cref="MinProgressBytes"/> while others wait.</param>
+/// <param name="stallTimeoutMs">How long an <see cref="IEvictable"/> may take to send <see cref="MinProgressBytes"/> while others wait.</param>
 internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 3000)
 {
     private const int MinProgressBytes = 64 << 10;
 
-    /// <summary>The timeout is counted in sweeps, not by the clock. So a node that has stood still does not blame its clients.</summary>
+    /// <summary>The stall timeout is counted in sweeps, not in clock time, so a node that was paused does not evict clients for its own delay.</summary>
     private const int MaxStalledSweeps = 6;
 
     private readonly Lock _gate = new();
@@ -34,7 +34,7 @@ internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 300
     /// <summary>The size of the share, in bytes.</summary>
     public long CapacityBytes => capacityBytes;
 
-    /// <summary>The largest permit, in bytes. It always suffices for the longest value in any encoding, together with the one that it replaced.</summary>
+    /// <summary>The largest permit, in bytes. It always fits the longest value plus the previous value, in any encoding.</summary>
     public long MaxPermitBytes => Math.Max(2 * capacityBytes, 68 << 20);
 
     /// <summary>Bytes of all permits.</summary>
@@ -65,7 +65,7 @@ internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 300
     }
 
     /// <summary>Waits for a permit. Waiters are served in order, as far as they fit.</summary>
-    /// <returns>Null if the time is up, or if it can never fit.</returns>
+    /// <returns>Null on timeout, or if the permit can never fit.</returns>
     public async ValueTask<Permit?> AcquireAsync(object owner, long bytes, TimeSpan timeout, CancellationToken cancellationToken)
     {
         TaskCompletionSource<Permit?> granted = new(TaskCreationOptions.RunContinuationsAsynchronously);

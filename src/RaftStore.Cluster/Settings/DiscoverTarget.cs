@@ -5,7 +5,7 @@ namespace RaftStore.Cluster.Settings;
 
 /// <summary>The value of <c>--discover</c>: <c>dns://NAME:PORT</c>, optionally with <c>?server=ADDRESS:PORT</c>.</summary>
 /// <param name="Name">The DNS name that lists the addresses of all nodes.</param>
-/// <param name="Port">The peer port of all of them.</param>
+/// <param name="Port">The peer port of all nodes.</param>
 /// <param name="Server">The DNS server to ask; null for the system's resolver.</param>
 internal sealed record DiscoverTarget(string Name, int Port, IPEndPoint? Server)
 {
@@ -38,7 +38,7 @@ internal sealed record DiscoverTarget(string Name, int Port, IPEndPoint? Server)
         return hasServer ? new DiscoverTarget(target.Host, target.Port, IPEndPoint.Parse(parts[1][ServerParameter.Length..])) : null;
     }
 
-    /// <summary>The text that it was parsed from.</summary>
+    /// <summary>The target in the format of <c>--discover</c>.</summary>
     public override string ToString() => $"{Scheme}{Name}:{Port}{(Server is null ? "" : $"?{ServerParameter}{Server}")}";
 
     /// <summary>True if the host is a valid DNS name (RFC 1035, section 2.3.4).</summary>

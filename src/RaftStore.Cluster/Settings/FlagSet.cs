@@ -60,7 +60,7 @@ internal sealed class FlagSet
     /// <summary>True if the flag was given.</summary>
     public bool Has(string name) => _values.ContainsKey(name);
 
-    /// <summary>Where a given flag came from.</summary>
+    /// <summary>Where the flag's value came from: the command line, a variable or the file.</summary>
     public string SourceOf(string name) => _values[name].Source;
 
     /// <summary>An exception that names a given flag's source and value, followed by the reason.</summary>
@@ -70,7 +70,7 @@ internal sealed class FlagSet
         return new SettingsException(text.Length == 0 ? $"{source} {reason}" : $"{source} '{text}' {reason}");
     }
 
-    /// <summary>Text; null if the flag was not given.</summary>
+    /// <summary>Declares a text flag and returns its value; null if the flag was not given.</summary>
     /// <param name="shownDefault">Describes the default in the help.</param>
     public string? Text(string name, string placeholder, string description, string shownDefault = "none") =>
         Declare(new Flag(name, placeholder, description, shownDefault));
@@ -109,7 +109,7 @@ internal sealed class FlagSet
         _ => throw Invalid(name, "must be true or false."),
     };
 
-    /// <summary>One of several words. The first is the default.</summary>
+    /// <summary>Declares a flag whose value is one of several words. The first word is the default.</summary>
     public string Choice(string name, string[] choices, string description)
     {
         string choice = Text(name, string.Join('|', choices), description, choices[0]) ?? choices[0];

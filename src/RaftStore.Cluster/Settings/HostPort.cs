@@ -11,13 +11,13 @@ internal readonly record struct HostPort(string Host, int Port)
     /// <summary><see cref="Host"/> as an IP address, or null if it is a name.</summary>
     public IPAddress? Address => IPAddress.TryParse(Host, out IPAddress? address) ? address : null;
 
-    /// <summary>True if only this machine can reach it.</summary>
+    /// <summary>True if only this machine can reach the host.</summary>
     public bool IsLoopback => IsLocalhost || (Address is { } address && IPAddress.IsLoopback(address));
 
     /// <summary>True if the host is a wildcard address, such as 0.0.0.0.</summary>
     public bool IsEveryAddress => Address is { } address && (address.Equals(IPAddress.Any) || address.Equals(IPAddress.IPv6Any));
 
-    /// <summary>True if a socket can be bound to it without a DNS lookup.</summary>
+    /// <summary>True if a socket can be bound to the host without a DNS lookup.</summary>
     public bool IsBindable => IsLocalhost || Address is not null;
 
     private bool IsLocalhost => Host.Equals("localhost", StringComparison.OrdinalIgnoreCase);

@@ -5,7 +5,8 @@ using RaftStore.Kv;
 namespace RaftStore.Cluster.Settings;
 
 /// <summary>The server's settings. Each row declares one flag: its name, default, range and help. To add a flag, add a row.</summary>
-/// <remarks>Get them from <see cref="SettingsLoader.Load"/>, which checks rules between flags and fills in the defaults that depend on other flags.</remarks>
+/// <remarks>Get the settings from <see cref="SettingsLoader.Load"/>, which checks rules between flags and fills in the defaults that depend on other
+/// flags.</remarks>
 /// <param name="Flags">The values that were given.</param>
 internal sealed record ServerSettings(FlagSet Flags)
 {
@@ -95,7 +96,7 @@ internal sealed record ServerSettings(FlagSet Flags)
     public bool RefusesWhenAuditLogIsFull { get; } = Flags.Choice("audit-log-full", ["drop", "refuse"],
         "What to do while the audit log cannot be written: drop its lines, which /metrics counts, or refuse requests.") == "refuse";
 
-    /// <summary>After loading: true only if the flag has allowed an address that other machines can reach.</summary>
+    /// <summary>After loading, true only if <c>--insecure</c> was given and other machines can reach one of the addresses.</summary>
     public bool IsInsecure { get; init; } = Flags.Switch("insecure",
         "Allows addresses other than loopback: for --listen without --tls-cert, for --peer-listen without --peer-tls-cert.");
 
@@ -155,7 +156,7 @@ internal sealed record ServerSettings(FlagSet Flags)
         "Serves /v1/faults: anyone who reaches --listen can make this node lose or delay messages, stall its log or skew its clock. Also needs --insecure "
         + "if --listen is not on loopback.");
 
-    /// <summary><c>--cluster</c>, parsed and sorted by name; only this node without that flag.</summary>
+    /// <summary>The members in <c>--cluster</c>, sorted by name. Without that flag, the list holds only this node.</summary>
     public ImmutableArray<InitialMember> InitialMembers { get; init; } = [];
 
     /// <summary>True if <c>--cluster</c> was given.</summary>
@@ -180,7 +181,7 @@ internal sealed record InitialMember(string Name, string PeerAddress);
 /// <summary>The PEM files of one TLS endpoint.</summary>
 /// <param name="Certificate">The certificate, then any intermediate ones.</param>
 /// <param name="Key">The certificate's key.</param>
-/// <param name="Authorities">The CAs of the other side's certificates; null to ask for none.</param>
+/// <param name="Authorities">The CAs of the other side's certificates; null to request no certificate.</param>
 internal sealed record TlsPaths(string Certificate, string Key, string? Authorities);
 
 /// <summary>Where and how to write the audit log.</summary>

@@ -171,7 +171,7 @@ internal static class SettingsLoader
         }
     }
 
-    /// <summary>If any of these flags is given, all the required ones must be.</summary>
+    /// <summary>Checks that all required flags of a group are given if any flag of the group is given.</summary>
     private static void CheckTogether(FlagSet flags, string[] required, params string[] optional)
     {
         if (required.Concat(optional).FirstOrDefault(flags.Has) is { } given && Array.Find(required, name => !flags.Has(name)) is { } missing)

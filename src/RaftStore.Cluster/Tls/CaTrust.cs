@@ -3,15 +3,15 @@ using System.Security.Cryptography.X509Certificates;
 namespace RaftStore.Cluster.Tls;
 
 /// <summary>Tells open connections when the CA of the other side's certificate is no longer trusted. Thread-safe.</summary>
-/// <param name="grace">How long they stay open after that. An operator who replaces all files at once must have time to reach every node.</param>
+/// <param name="grace">How long such connections stay open. An operator who replaces all files at once needs time to reach every node.</param>
 internal sealed class CaTrust(TimeSpan grace)
 {
     private readonly Lock _gate = new();
 
-    /// <summary>By public key, which stays the same if a CA's certificate is renewed.</summary>
+    /// <summary>One token source per trusted CA, keyed by public key, which stays the same when the CA's certificate is renewed.</summary>
     private Dictionary<string, CancellationTokenSource> _ends = [];
 
-    /// <summary>Trusts only these from now on.</summary>
+    /// <summary>Replaces the set of trusted CAs.</summary>
     public void Replace(X509Certificate2Collection? authorities)
     {
         lock (_gate)
@@ -26,7 +26,7 @@ internal sealed class CaTrust(TimeSpan grace)
         }
     }
 
-    /// <summary>Cancelled when connections with this chain must close. It already is if the chain's CA is not trusted now.</summary>
+    /// <summary>A token that is cancelled when connections with this chain must close. If the chain's CA is untrusted, it is already cancelled.</summary>
     public CancellationToken EndOf(X509Chain? chain)
     {
         lock (_gate)

@@ -16,7 +16,7 @@ internal static class CertificateChecks
     private static readonly Oid ServerAuth = new("1.3.6.1.5.5.7.3.1");
     private static readonly Oid ClientAuth = new("1.3.6.1.5.5.7.3.2");
 
-    /// <summary>A node's certificate must be good for both ends of a connection. Those of users, and those that serve clients, are good for one.</summary>
+    /// <summary>Requires both serverAuth and clientAuth of a node's certificate. A user's or a client port's certificate needs only one of them.</summary>
     public static X509ChainPolicy PeerPolicy(TlsCredentials credentials)
     {
         X509ChainPolicy policy = credentials.TrustOnlyAuthorities()!;
@@ -29,7 +29,7 @@ internal static class CertificateChecks
     public static bool Names(this X509Certificate2 certificate, string host) =>
         Uri.CheckHostName(host) != UriHostNameType.Unknown && certificate.MatchesHostname(host, allowWildcards: true, allowCommonName: false);
 
-    /// <summary>Why other nodes would refuse these credentials, each as the rest of a sentence that begins with "it". Dates are checked elsewhere.</summary>
+    /// <summary>Lists why other nodes would refuse these credentials. Each reason continues a sentence after "it". Dates are checked elsewhere.</summary>
     public static IEnumerable<string> ForPeers(TlsCredentials credentials, ServerSettings settings)
     {
         X509Certificate2 own = credentials.Certificate.TargetCertificate;
@@ -46,8 +46,8 @@ internal static class CertificateChecks
         }.OfType<string>();
     }
 
-    /// <summary>Why clients would refuse these credentials, in the same form.</summary>
-    /// <param name="current">Those in use; null at the start. The node does not know whom clients trust, but they have trusted these.</param>
+    /// <summary>Lists why clients would refuse these credentials. Each reason continues a sentence after "it".</summary>
+    /// <param name="current">The credentials in use; null at startup. They are the node's only hint at which CAs clients trust.</param>
     public static IEnumerable<string> ForClients(TlsCredentials credentials, TlsCredentials? current, ServerSettings settings)
     {
         X509Certificate2 own = credentials.Certificate.TargetCertificate;

@@ -6,13 +6,13 @@ namespace RaftStore.Cluster.Tls;
 
 /// <summary>A certificate with its key and chain, and the CAs whose certificates are accepted from the other side.</summary>
 /// <param name="Certificate">What this side presents.</param>
-/// <param name="Authorities">The trusted CAs; null if it does not ask for certificates.</param>
+/// <param name="Authorities">The trusted CAs; null if this side does not ask for certificates.</param>
 internal sealed record TlsCredentials(SslStreamCertificateContext Certificate, X509Certificate2Collection? Authorities)
 {
     /// <summary>When the certificate stops being valid.</summary>
     public DateTime NotAfter => Certificate.TargetCertificate.NotAfter.ToUniversalTime();
 
-    /// <summary>Reads them from the text of PEM files.</summary>
+    /// <summary>Reads the credentials from the text of PEM files.</summary>
     /// <exception cref="CryptographicException">A text holds no certificate or no key, or the key belongs to another certificate.</exception>
     public static TlsCredentials Read(string certificate, string key, string? authorities)
     {

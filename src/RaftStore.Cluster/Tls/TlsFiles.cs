@@ -6,10 +6,10 @@ namespace RaftStore.Cluster.Tls;
 /// <summary>Reads certificates from files, and again whenever these change. A bad new file is reported, and the old certificates stay in use.</summary>
 internal sealed class TlsFiles : IDisposable
 {
-    /// <summary>How often the files are read. They are a few kilobytes, and time stamps cannot be trusted where files are links.</summary>
+    /// <summary>How often the files are reread. They are only a few kilobytes, and modification times are unreliable for symbolic links.</summary>
     private static readonly TimeSpan ReloadInterval = TimeSpan.FromSeconds(2);
 
-    /// <summary>From this time before a certificate expires, the log says so once a day.</summary>
+    /// <summary>How long before a certificate expires the daily log warnings begin.</summary>
     private static readonly TimeSpan Notice = TimeSpan.FromDays(30);
 
     private readonly Lock _looking = new();
@@ -55,10 +55,10 @@ internal sealed class TlsFiles : IDisposable
     /// <summary>What the certificates are for, "clients" or "nodes".</summary>
     public string Purpose { get; }
 
-    /// <summary>The certificates in use. Ask again for every connection.</summary>
+    /// <summary>The certificates in use. Read this property again for every connection.</summary>
     public TlsCredentials Current => Volatile.Read(ref _current);
 
-    /// <summary>Ends the connections of a CA that was removed.</summary>
+    /// <summary>Closes connections whose CA is no longer trusted.</summary>
     public CaTrust Trust { get; } = new(grace: 2 * ReloadInterval);
 
     /// <inheritdoc/>
@@ -81,7 +81,7 @@ internal sealed class TlsFiles : IDisposable
             TlsCredentials next = TlsCredentials.Read(now.Item1, now.Item2, now.Item3);
             CheckDates(next);
 
-            // A fault that the old certificate has too may be harmless, such as a host name that no client uses.
+            // Ignore faults that the old certificate has too. They may be harmless, such as a host name that no client uses.
             if (_findFaults(next, Current).Except(_findFaults(Current, null)).FirstOrDefault() is { } fault)
             {
                 throw new CryptographicException($"It {fault}");

@@ -3,8 +3,8 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace RaftStore.Cluster.Tls;
 
-/// <summary>Trusts the CAs of a file, as etcd does: also an intermediate one without its root, which is what cert-manager and Vault often hand out.
-/// .NET alone trusts only roots. Both programs use it.</summary>
+/// <summary>Trusts every CA in a file, as etcd does, including an intermediate CA without its root, as cert-manager and Vault often provide. By default .NET
+/// trusts only roots. Both the server and kvctl use this class.</summary>
 public static class TrustAnchors
 {
     /// <summary>A policy that builds chains up to these CAs, and fetches nothing.</summary>
@@ -15,7 +15,7 @@ public static class TrustAnchors
             TrustMode = X509ChainTrustMode.CustomRootTrust,
             RevocationMode = X509RevocationMode.NoCheck,
 
-            // Otherwise an attacker's certificate can name any URL for its issuer, and this process fetches that and waits.
+            // With downloads on, an attacker's certificate could name any URL for its issuer, and this process would fetch that URL and wait.
             DisableCertificateDownloads = true,
         };
         policy.CustomTrustStore.AddRange(authorities);
@@ -28,13 +28,13 @@ public static class TrustAnchors
         options.CertificateChainPolicy = PolicyFor(authorities);
         if (authorities.Any(authority => authority.Subject != authority.Issuer))
         {
-            // Only for an intermediate CA: with a callback, an error no longer says what is wrong.
+            // Use a callback only for an intermediate CA, because with a callback the TLS error no longer says what is wrong.
             options.RemoteCertificateValidationCallback = (_, _, chain, errors)
                 => (errors & ~SslPolicyErrors.RemoteCertificateChainErrors) == SslPolicyErrors.None && FaultsOf(chain) == X509ChainStatusFlags.NoError;
         }
     }
 
-    /// <summary>What is wrong with a chain that was built by <see cref="PolicyFor"/>. It may end with, or pass through, any of the CAs.</summary>
+    /// <summary>The faults of a chain built with <see cref="PolicyFor"/>. The chain may end with, or pass through, any trusted CA.</summary>
     public static X509ChainStatusFlags FaultsOf(X509Chain? chain)
     {
         const X509ChainStatusFlags Unknown = X509ChainStatusFlags.PartialChain | X509ChainStatusFlags.UntrustedRoot;
@@ -42,7 +42,7 @@ public static class TrustAnchors
         return chain is not null && AnchorOf(chain) is not null ? faults & ~Unknown : faults | X509ChainStatusFlags.UntrustedRoot;
     }
 
-    /// <summary>The last certificate of such a chain that is one of the CAs; null if none is.</summary>
+    /// <summary>The last certificate in the chain that is a trusted CA; null if there is none.</summary>
     public static X509Certificate2? AnchorOf(X509Chain chain) => chain.ChainElements.Select(element => element.Certificate)
         .LastOrDefault(shown => chain.ChainPolicy.CustomTrustStore.Any(trusted => trusted.RawDataMemory.Span.SequenceEqual(shown.RawDataMemory.Span)));
 }

@@ -1,7 +1,7 @@
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>How long to wait before reconnecting. The wait doubles from a minimum to a maximum, and each one is shortened at random by up to a half, so
-/// that the nodes of a cluster do not connect in step.</summary>
+/// <summary>How long to wait before reconnecting. The wait doubles from a minimum to a maximum. Random jitter shortens each wait by up to half, so that the
+/// nodes of a cluster do not all connect at the same time.</summary>
 internal sealed class Backoff
 {
     private readonly int _minMs;

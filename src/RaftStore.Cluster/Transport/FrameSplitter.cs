@@ -11,14 +11,14 @@ internal sealed class FrameSplitter : IDisposable
     /// <summary>Bytes in a chunk: small enough to stay off the large-object heap, which is collected only with the oldest generation.</summary>
     public const int ChunkBytes = 64 << 10;
 
-    /// <summary>A longer frame gets its own memory and is received straight into it.</summary>
+    /// <summary>The longest frame that shares a chunk. A longer frame is received directly into its own buffer.</summary>
     public const int MaxSharedFrameBytes = 16 << 10;
 
-    /// <summary>The first memory that a long frame gets. Ordinary frames fit: 256 KiB of entries, and a header. For a longer one it doubles whenever it is
-    /// full, and the bytes are copied.</summary>
+    /// <summary>The initial buffer size for a long frame. It fits an ordinary frame: 256 KiB of entries and a header. For a longer frame, the buffer doubles
+    /// whenever it is full, and the bytes are copied.</summary>
     public const int MaxFirstBytes = 272 << 10;
 
-    /// <summary>With less space than this the chunk is replaced, because each receive costs a system call.</summary>
+    /// <summary>A chunk with less free space than this is replaced, because each receive costs a system call.</summary>
     private const int MinFreeBytes = 8 << 10;
 
     private readonly Func<ReadOnlyMemory<byte>, string?> _deliver;
@@ -32,7 +32,7 @@ internal sealed class FrameSplitter : IDisposable
     private int _ownLength;
     private long _taken;
 
-    /// <summary>Passes every complete frame to <paramref name="deliver"/>, which returns what is wrong with it, or null.</summary>
+    /// <summary>Passes every complete frame to <paramref name="deliver"/>, which returns an error message for an invalid frame, or null.</summary>
     /// <param name="deliver">Receives a frame.</param>
     /// <param name="maxLengthBytes">The longest frame accepted.</param>
     /// <param name="memory">A limit for long frames, shared with other connections; null for no such limit.</param>

@@ -3,8 +3,8 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Checks that a certificate belongs to a member. This node's own list is not enough for that: the leader may have joined while this node was away.
-/// So it also asks the members that it knows for their lists. Any thread may use it; it blocks.</summary>
+/// <summary>Checks that a certificate belongs to a member. This node's own member list is not enough, because the leader may have joined while this node was
+/// down. So the check also asks the known members for their member lists. Thread-safe; calls block.</summary>
 internal sealed class MemberCheck(PeerTransport transport, PeerSockets sockets, PeerLimits limits)
 {
     /// <summary>Space for <see cref="ConfigurationCodec.MaxMembers"/> members with the longest names and addresses.</summary>
@@ -14,10 +14,10 @@ internal sealed class MemberCheck(PeerTransport transport, PeerSockets sockets, 
     private volatile Configuration[] _heard = [];
     private long _nextRoundMs;
 
-    /// <summary>The sender of a handshake request as this node's own lists have it; null if they have no member with that id and name.</summary>
+    /// <summary>Looks up the sender of a handshake request in this node's member lists; null if no member has that id and name.</summary>
     public Member? FindKnown(HandshakeRequest request) => Find(request, transport.Members) ?? Find(request, transport.Newest);
 
-    /// <summary>Whether a sender that this node does not know is accepted as a member. Without TLS it may, because it could as well use a known name.</summary>
+    /// <summary>Whether an unknown sender is accepted as a member. Without TLS it always is, because it could just as well claim a known name.</summary>
     public bool Admits(PeerSocket socket, HandshakeRequest request)
     {
         if (sockets.Credentials is null || sockets.TrustedNames.Any(socket.HasName))
@@ -25,7 +25,7 @@ internal sealed class MemberCheck(PeerTransport transport, PeerSockets sockets, 
             return true;
         }
 
-        // One round serves all waiting connections, so unknown nodes can neither multiply the probes nor keep a member out.
+        // One round of probes serves all waiting connections, so unknown nodes can neither multiply the probes nor keep a member out.
         if (_asking.TryEnter(limits.ConnectTimeoutMs))
         {
             try
@@ -53,12 +53,12 @@ internal sealed class MemberCheck(PeerTransport transport, PeerSockets sockets, 
             IEnumerable<Member> others = transport.Newest.Members.Where(member => member.Id != transport.Self.Id);
             _heard = [.. others.SelectMany(member => transport.AddressesOf(member).Select(address => Ask(member, address)).OfType<Configuration>().Take(1))];
 
-            // The responses must last until a member that gave up waiting has dialled again.
+            // Keep the responses until a member whose handshake timed out has dialled again.
             _nextRoundMs = Environment.TickCount64 + (2 * limits.RedialMaxMs);
         }
     }
 
-    /// <returns>Null if that member does not respond there.</returns>
+    /// <returns>Null if the member does not respond at the address.</returns>
     private Configuration? Ask(Member member, string address)
     {
         PeerIdentity self = transport.Self;

@@ -1,7 +1,7 @@
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Slows down a node that is not a member here. Above a number of frames per second it has to wait, because it shares the event loop with the
-/// members. Not thread-safe.</summary>
+/// <summary>Throttles the frames per second from a node that this node does not know as a member, because those frames share the event loop with the members'
+/// frames. Not thread-safe.</summary>
 internal sealed class NonMemberThrottle
 {
     /// <summary>Frames per second on one connection: far more than the heartbeats, votes and entries of a leader that this node does not know yet.</summary>

@@ -28,7 +28,7 @@ internal sealed class OutgoingConnection : IDisposable
     private readonly ILogger _log;
     private readonly Thread _thread;
 
-    // Under _gate. Set from the handshake until the connection is closed.
+    // Guarded by _gate. Not null from the handshake until the connection is closed.
     private PeerSocket? _socket;
     private bool _isSending;
     private bool _isBroken;
@@ -60,7 +60,7 @@ internal sealed class OutgoingConnection : IDisposable
     public void Start() => _thread.Start();
 
     /// <summary>Sends or queues a frame. Never blocks.</summary>
-    /// <returns>False if it was dropped.</returns>
+    /// <returns>False if the frame was dropped.</returns>
     public bool Send(PeerFrame frame)
     {
         lock (_gate)
@@ -94,8 +94,8 @@ internal sealed class OutgoingConnection : IDisposable
         return true;
     }
 
-    /// <summary>The peer is known to be alive. Connects at once instead of waiting, and checks whether the current connection still leads to the running
-    /// process.</summary>
+    /// <summary>Called when the peer is known to be alive. Skips the wait before reconnecting, and checks whether the current connection still leads to the
+    /// peer's running process.</summary>
     public void Probe()
     {
         lock (_gate)
@@ -211,7 +211,7 @@ internal sealed class OutgoingConnection : IDisposable
     }
 
     /// <summary>Sends until the connection ends.</summary>
-    /// <returns>Why it ended.</returns>
+    /// <returns>Why the connection ended.</returns>
     private string SendUntilLost(ref PeerSocket socket, string address)
     {
         while (true)

@@ -13,9 +13,9 @@ internal interface IBootstrapHandler
     void Serve(PeerSocket socket, string name);
 }
 
-/// <summary>Serves connections on the peer port: shakes hands, and passes them on to the bootstrap or the running node. Any other connection is
-/// closed and counted.</summary>
-/// <param name="self">This node, without a cluster.</param>
+/// <summary>Serves connections on the peer port: shakes hands, and passes them on to the bootstrap or the running node. Any other connection is closed and
+/// counted.</summary>
+/// <param name="self">This node's identity before it has a cluster.</param>
 /// <param name="describe">Describes this node for a probe, given the sender's name and peer address.</param>
 /// <param name="sockets">Opens and counts connections.</param>
 internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerInfo> describe, PeerLimits limits, PeerSockets sockets, ILogger log)
@@ -27,13 +27,13 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
     private MemberCheck? _members;
     private IBootstrapHandler? _bootstrap;
 
-    /// <summary>Passes bootstrap connections to this handler from now on. Before this call they are told to try again.</summary>
+    /// <summary>Passes bootstrap connections to this handler from now on. Before this call, initial members are told to retry.</summary>
     public void Open(IBootstrapHandler bootstrap) => Volatile.Write(ref _bootstrap, bootstrap);
 
     /// <summary>Tells initial members to try again from now on.</summary>
     public void CloseBootstrap() => Volatile.Write(ref _bootstrap, null);
 
-    /// <summary>Passes the connections of members to this transport from now on. Before this call they are told to try again.</summary>
+    /// <summary>Passes the connections of members to this transport from now on. Before this call, members are told to retry.</summary>
     public void Open(PeerTransport transport)
     {
         _members = new MemberCheck(transport, sockets, limits);
@@ -43,7 +43,7 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
     /// <summary>Serves one connection until it ends. Blocks, so it runs on the connection's own thread.</summary>
     /// <param name="socket">The connection; the caller disposes of it.</param>
     /// <param name="requestTimeoutMs">How long to wait for the handshake request.</param>
-    /// <param name="handshakeEnded">Called once it is known who the other side is.</param>
+    /// <param name="handshakeEnded">Called once the other side is identified.</param>
     public void Serve(PeerSocket socket, int requestTimeoutMs, Action handshakeEnded)
     {
         try
@@ -65,7 +65,7 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
 
             if (response.Refusal == HandshakeRefusal.Target && transport?.Members.IsMember(new NodeId(request.SenderId)) == true)
             {
-                // It is looking for the member that had this node's name or address before, and has not applied the change yet.
+                // The sender has not applied a membership change yet, so it wants the member that had this node's name or address before.
                 sockets.Meter.CountHandshakeRefused();
                 return;
             }
@@ -106,10 +106,10 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
         }
     }
 
-    /// <exception cref="HandshakeException">The certificate is not that of the sender.</exception>
+    /// <exception cref="HandshakeException">The certificate does not belong to the sender.</exception>
     private HandshakeResponse Respond(PeerSocket socket, HandshakeRequest request, PeerTransport? transport, IBootstrapHandler? bootstrap)
     {
-        // An initial member has no id yet. Later, another member may have its name.
+        // An initial member has no id yet, so it is found by name. Later the id must match too, because another member may reuse the name.
         Member? known = transport is null ? null : _members!.FindKnown(request);
         string? address = request.Channel == HandshakeChannel.Bootstrap ? bootstrap?.AddressOf(request.SenderName) : known?.PeerAddress;
         socket.CheckIsOf(request.SenderName, address ?? request.PeerAddress);

@@ -5,11 +5,11 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Opens the connections of one channel to one peer, and logs why it cannot. It blocks. Not thread-safe.</summary>
+/// <summary>Opens the connections of one channel to one peer, and logs failures. Calls block. Not thread-safe.</summary>
 /// <param name="statusOf">What a log line adds after a node's id.</param>
 internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel channel, Func<NodeId, string> statusOf, OutgoingOptions setting)
 {
-    /// <summary>The peer may get the new CA later than this node.</summary>
+    /// <summary>The wait before new certificates are tried again, in milliseconds. The peer may get the new CA later than this node.</summary>
     private const int TrialPauseMs = 5000;
 
     private TlsCredentials? _credentials;
@@ -17,7 +17,7 @@ internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel cha
     private string? _lastError;
 
     /// <summary>Connects and shakes hands.</summary>
-    /// <returns>Null if that failed.</returns>
+    /// <returns>Null on failure.</returns>
     public PeerSocket? TryDial(string address)
     {
         _credentials = setting.Sockets.Credentials;
@@ -72,7 +72,7 @@ internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel cha
             return;
         }
 
-        // Log this for one channel only, and not at all if the peer is still forming.
+        // Log at debug level, unless this is the control channel and the peer has finished bootstrapping.
         _lastError = e.Message;
         if (channel != PeerChannel.Control || e is HandshakeException { Refusal: HandshakeRefusal.Forming })
         {

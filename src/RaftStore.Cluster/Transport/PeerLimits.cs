@@ -5,9 +5,9 @@ namespace RaftStore.Cluster.Transport;
 /// <summary>Limits and times of the peer connections. Only tests change them, to shorten the times.</summary>
 internal sealed record PeerLimits
 {
-    /// <summary>The most connections in their handshake. One more, and the oldest is closed. This is enough for every member of a large cluster to reconnect
-    /// all channels at once, and limits the memory that other callers can take. A member's handshake takes milliseconds, so the oldest connection is an idle
-    /// one of a non-member.</summary>
+    /// <summary>The most connections that may be in their handshake at once; beyond this, the oldest is closed. This lets every member of a large cluster
+    /// reconnect all channels at once, and limits the memory that other callers can take. A member's handshake takes milliseconds, so the oldest connection is
+    /// an idle non-member's.</summary>
     public const int MaxHandshakes = 32;
 
     /// <summary>The longest frame that the calling thread may send itself if nothing is queued: copying it into the kernel costs less than waking another
@@ -40,14 +40,14 @@ internal sealed record PeerLimits
     /// <summary>The longest wait before reconnecting, in milliseconds. A node that comes back is found after about this time.</summary>
     public int RedialMaxMs { get; init; } = 1000;
 
-    /// <summary>How long a member that has left stays connected, in milliseconds: longer than a leader keeps telling it that it was removed.</summary>
+    /// <summary>How long a removed member stays connected, in milliseconds. This is longer than a leader keeps notifying the member of its removal.</summary>
     public int LingerMs { get; init; } = 30_000;
 
-    /// <summary>How often to look for members that have left, in milliseconds. One that was cut off and not told learns it from the handshake.</summary>
+    /// <summary>How often to look for removed members, in milliseconds. A member that missed the notice of its removal learns of it in the handshake.</summary>
     public int LingerCheckMs { get; init; } = 5000;
 
-    /// <summary>Memory for long frames from nodes that are not members here, beyond the first <see cref="FrameSplitter.MaxFirstBytes"/> of each: enough for two
-    /// of the longest frames, because one of these nodes may be the leader.</summary>
+    /// <summary>Memory for long frames from non-members, not counting the first <see cref="FrameSplitter.MaxFirstBytes"/> of each frame. It fits two frames of
+    /// maximum length, because an apparent non-member may be the leader.</summary>
     public const long MaxNonMemberFrameBytes = 2L * PeerFrames.MaxLengthBytes;
 
     /// <summary>The longest frame accepted on a channel. Only entries and forwarded writes need the full length. The other channels have space for the

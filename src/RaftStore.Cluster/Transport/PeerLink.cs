@@ -6,7 +6,7 @@ internal sealed class PeerLink(Member peer, bool isNonMember, OutgoingConnection
     /// <summary>The node, as described by the configuration, or by its handshake if it is a non-member.</summary>
     public Member Peer { get; } = peer;
 
-    /// <summary>True if this node does not know it as a member. It may have been added by entries that this node does not have yet.</summary>
+    /// <summary>True if this node does not know the peer as a member. The peer may have been added by entries that this node does not have yet.</summary>
     public bool IsNonMember { get; } = isNonMember;
 
     /// <summary>The connections that this node opened, by channel.</summary>
@@ -15,7 +15,7 @@ internal sealed class PeerLink(Member peer, bool isNonMember, OutgoingConnection
     /// <summary>The connections that the other node opened, by channel.</summary>
     public PeerSocket?[] Incoming { get; init; } = new PeerSocket?[outgoing.Length];
 
-    /// <summary>When it stopped being a member, as <see cref="Environment.TickCount64"/>; -1 while it is one.</summary>
+    /// <summary>When the peer stopped being a member, as <see cref="Environment.TickCount64"/>; -1 while it is a member.</summary>
     public long LeftMs { get; set; } = -1;
 
     /// <summary>Closes every connection.</summary>

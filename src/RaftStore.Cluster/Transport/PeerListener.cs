@@ -17,7 +17,7 @@ internal sealed class PeerListener : IDisposable
     private readonly ManualResetEvent _stopped = new(initialState: false);
     private readonly HashSet<PeerSocket> _accepted = [];
 
-    /// <summary>Those in <see cref="_accepted"/> that are still in their handshake, the oldest first.</summary>
+    /// <summary>The connections in <see cref="_accepted"/> that are still in their handshake, the oldest first.</summary>
     private readonly List<PeerSocket> _handshaking = [];
     private readonly Socket _socket;
     private readonly PeerAcceptor _acceptor;
@@ -169,7 +169,7 @@ internal sealed class PeerListener : IDisposable
         }
         catch (OutOfMemoryException e)
         {
-            // The frame is committed, and this node cannot process it. The peer would reconnect and send it again forever.
+            // This node lacks the memory for a frame with committed data. The peer would reconnect and resend the frame forever, so the node fails.
             _onFatal(e);
         }
         catch (Exception e)

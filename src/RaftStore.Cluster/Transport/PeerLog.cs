@@ -2,7 +2,7 @@ using RaftStore.Node;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Log lines of the peer connections: event ids 2000 to 2099. "Standing" is empty for a member; see <see cref="PeerTransport"/>.</summary>
+/// <summary>Log lines of the peer connections: event ids 2000 to 2099. The "Standing" field marks a non-member, and is empty for a member.</summary>
 internal static partial class PeerLog
 {
     [LoggerMessage(2000, LogLevel.Information, "Listening for peers on {Address}")]

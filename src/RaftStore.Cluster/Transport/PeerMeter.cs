@@ -1,6 +1,6 @@
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Counts for <see cref="PeerCounters"/>.</summary>
+/// <summary>Collects the counts that <see cref="PeerCounters"/> reports.</summary>
 internal sealed class PeerMeter
 {
     private long _handshakesRefused;

@@ -10,7 +10,7 @@ internal readonly record struct PeerProbe(PeerInfo? Node, string Error)
     /// <summary>Probes an address. Returns after about <paramref name="timeoutMs"/>, even if the resolver hangs.</summary>
     public static async Task<PeerProbe> AskAsync(PeerIdentity asker, string address, int timeoutMs, PeerSockets sockets)
     {
-        // It blocks, so it gets its own thread: the pool has requests to serve.
+        // The probe blocks, so it gets its own thread and leaves the thread pool free for requests.
         Task<PeerProbe> asking = Task.Factory.StartNew(() => Ask(asker, address, timeoutMs, sockets), CancellationToken.None,
             TaskCreationOptions.LongRunning, TaskScheduler.Default);
         try

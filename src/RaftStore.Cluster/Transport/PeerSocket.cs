@@ -16,7 +16,7 @@ internal sealed class PeerSocket : IDisposable
     private PeerTlsStream? _tls;
     private CancellationTokenRegistration _distrusting;
 
-    /// <summary>A copy of the socket's own setting: reading that is a system call.</summary>
+    /// <summary>Caches the socket's receive timeout, because reading it from the socket is a system call.</summary>
     private int _receiveTimeoutMs;
     private int _isClosed;
 
@@ -67,8 +67,8 @@ internal sealed class PeerSocket : IDisposable
         }
     }
 
-    /// <summary>Encrypts everything from now on; it blocks. Call it before anything is sent or received.</summary>
-    /// <exception cref="HandshakeException">The certificates do not fit.</exception>
+    /// <summary>Performs the TLS handshake, and blocks. Call it before anything is sent or received.</summary>
+    /// <exception cref="HandshakeException">One side rejects the other's certificate.</exception>
     /// <exception cref="SocketException">The connection broke.</exception>
     public void Encrypt(TlsFiles certificates, bool isServer, int timeoutMs)
     {
@@ -218,7 +218,7 @@ internal sealed class PeerSocket : IDisposable
     /// <exception cref="SocketException">The connection broke.</exception>
     public bool WaitWritable(int timeoutMs) => _socket.Poll(TimeSpan.FromMilliseconds(timeoutMs), SelectMode.SelectWrite);
 
-    /// <summary>True if the other side has closed the connection, or has sent on it, which it must not.</summary>
+    /// <summary>True if the peer has closed this send-only connection, or has wrongly sent data on it.</summary>
     public bool IsOverForSender()
     {
         try
@@ -231,8 +231,8 @@ internal sealed class PeerSocket : IDisposable
         }
     }
 
-    /// <summary>Says that nothing more will be sent, and waits until the other side has read everything and closed its end.</summary>
-    /// <returns>False if something may be lost.</returns>
+    /// <summary>Shuts down the sending side, and waits until the other side has read everything and closed its end.</summary>
+    /// <returns>False if data may have been lost.</returns>
     public bool TryFinish(int timeoutMs)
     {
         try
@@ -270,7 +270,7 @@ internal sealed class PeerSocket : IDisposable
         }
         catch (Exception e) when (e is SocketException or ObjectDisposedException)
         {
-            // The other side has already closed it.
+            // The other side has already closed the connection.
         }
     }
 
@@ -282,12 +282,12 @@ internal sealed class PeerSocket : IDisposable
         }
         catch (SocketException e) when (e.SocketErrorCode is SocketError.WouldBlock or SocketError.InProgress)
         {
-            // Still connecting; the caller waits for it.
+            // The socket is still connecting; the caller waits for the result.
         }
     }
 
-    /// <summary>Makes the kernel notice within seconds, not a quarter of an hour, that the peer's machine is gone. Keep-alives make sure that there is always
-    /// unacknowledged data to notice it by.</summary>
+    /// <summary>Makes the kernel notice within seconds, not a quarter of an hour, that the peer's machine is gone. The kernel detects this through
+    /// unacknowledged data, which the keep-alives provide.</summary>
     private static void NoticeDeadPeers(Socket socket)
     {
         const int tcpLevel = 6;

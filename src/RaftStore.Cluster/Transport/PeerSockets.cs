@@ -7,7 +7,7 @@ namespace RaftStore.Cluster.Transport;
 /// <summary>Opens and accepts a node's connections to others: counts them, and encrypts them if the node has certificates.</summary>
 internal sealed class PeerSockets(PeerMeter meter, TlsFiles? certificates = null)
 {
-    /// <summary>The addresses of a name share the time to connect, but each gets at least this part of it.</summary>
+    /// <summary>The connect timeout is divided among a name's addresses, but into at most this many parts.</summary>
     private const int MaxShares = 4;
 
     /// <summary>Counts connections and bytes.</summary>
@@ -16,7 +16,7 @@ internal sealed class PeerSockets(PeerMeter meter, TlsFiles? certificates = null
     /// <summary>This node's certificates now; null for none.</summary>
     public TlsCredentials? Credentials => certificates?.Current;
 
-    /// <summary>Certificates with one of these names are accepted as those of members that this node does not know yet.</summary>
+    /// <summary>A node whose certificate has one of these names is accepted as a member, even if this node does not know it yet.</summary>
     public IReadOnlyList<string> TrustedNames { get; init; } = [];
 
     /// <summary>Connects, and proves who this node is if certificates are used.</summary>

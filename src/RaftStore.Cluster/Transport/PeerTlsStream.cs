@@ -8,8 +8,8 @@ using RaftStore.Cluster.Tls;
 namespace RaftStore.Cluster.Transport;
 
 /// <summary>Encrypts one connection between nodes with TLS. Each side must have a certificate of a CA that the other trusts.</summary>
-/// <remarks>A sender must never block, and <see cref="SslStream"/> cannot send a part of what it gets. So what is encrypted is held here until the kernel has
-/// taken all of it, and only then counts as sent. Until then the caller offers the same bytes again, and they are not encrypted twice.</remarks>
+/// <remarks>A sender must never block, and <see cref="SslStream"/> cannot do partial writes. So encrypted bytes are buffered here, and count as sent only when
+/// the kernel has taken all of them. Until then the caller offers the same bytes again, and they are not encrypted twice.</remarks>
 internal sealed class PeerTlsStream : IDisposable
 {
     /// <summary>How much is encrypted at a time.</summary>
@@ -23,13 +23,13 @@ internal sealed class PeerTlsStream : IDisposable
     private int _encrypted;
     private int _timeoutMs;
 
-    /// <summary>When the handshake must be over, by <see cref="Environment.TickCount64"/>; null once it is.</summary>
+    /// <summary>The deadline of the TLS handshake, as <see cref="Environment.TickCount64"/>; null after the handshake.</summary>
     private readonly long? _handshakeEndMs;
 
-    /// <summary>Shakes hands; it blocks.</summary>
+    /// <summary>Performs the TLS handshake, and blocks.</summary>
     /// <param name="certificates">This node's certificate, and the CAs that it trusts.</param>
     /// <param name="isServer">True for an accepted connection.</param>
-    /// <param name="timeoutMs">How long the other side may take for all of it.</param>
+    /// <param name="timeoutMs">Timeout for the whole handshake.</param>
     /// <exception cref="HandshakeException">One side does not accept the other's certificate, or the other side does not use TLS.</exception>
     public PeerTlsStream(PeerSocket socket, TlsFiles certificates, bool isServer, int timeoutMs)
     {
@@ -81,7 +81,7 @@ internal sealed class PeerTlsStream : IDisposable
     /// <summary>The other side's certificate.</summary>
     public X509Certificate2 Remote => (X509Certificate2)_stream.RemoteCertificate!;
 
-    /// <summary>Cancelled when that certificate's CA has been removed.</summary>
+    /// <summary>Cancelled when the CA of the other side's certificate is no longer trusted.</summary>
     public CancellationToken Distrusted { get; private set; }
 
     /// <summary>Reads, with the results of <see cref="PeerSocket.Receive"/>.</summary>
@@ -178,7 +178,7 @@ internal sealed class PeerTlsStream : IDisposable
 
         public override int Read(Span<byte> buffer)
         {
-            // During the handshake, the other side waits for what is held.
+            // During the handshake, flush the buffered bytes before reading, because the other side is waiting for them.
             tls.SendHeld(tls._timeoutMs);
             int? leftMs = (int?)(tls._handshakeEndMs - Environment.TickCount64);
             return leftMs is not <= 0 && tls._socket.ReceivePlain(buffer, leftMs ?? tls._timeoutMs) is >= 0 and int count

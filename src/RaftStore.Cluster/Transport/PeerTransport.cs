@@ -4,19 +4,17 @@ using RaftStore.Node;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>The network of one running node: three channels to every other member, and the connections that other members open. Any thread may use it, and the
-/// types that its connections share.</summary>
-/// <remarks>
-/// A connection carries frames in one direction only, from the node that opened it. So two nodes that connect to each other at the same time need not agree
-/// on which connection to keep, and a break in one direction says nothing about the other. The configuration decides who the members are. A member that has
-/// left stays connected for a while, so that it learns that it was removed. A node that is not a member here but belongs to this cluster is served too: it may
-/// have been added by entries that this node does not have yet (<see cref="MemberCheck"/>).
-/// </remarks>
+/// <summary>The network of one running node: three channels to every other member, and the connections that other members open. This class and the types that
+/// its connections share are thread-safe.</summary>
+/// <remarks> A connection carries frames in one direction only, from the node that opened it. So two nodes that connect to each other at the same time need not
+/// agree on which connection to keep, and a break in one direction says nothing about the other. The configuration decides who the members are. A member that
+/// has left stays connected for a while, so that it learns that it was removed. A node that is not a member here but belongs to this cluster is served too: it
+/// may have been added by entries that this node does not have yet (<see cref="MemberCheck"/>). </remarks>
 internal sealed class PeerTransport : IPeerTransport, IDisposable
 {
     private const int Channels = 3;
 
-    /// <summary>The most non-members to serve; more than will join while one node is away.</summary>
+    /// <summary>The most non-members to serve. This is more than the number of members that will join while one node is down.</summary>
     private const int MaxNonMembers = 16;
 
     private readonly Lock _gate = new();
@@ -53,7 +51,6 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         _lingerTimer = new Timer(_ => CloseLeft(), state: null, limits.LingerCheckMs, limits.LingerCheckMs);
     }
 
-    /// <summary>This node.</summary>
     public PeerIdentity Self { get; }
 
     /// <summary>The members as of the last applied entry.</summary>
@@ -103,7 +100,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
             {
                 if (configuration.IsMember(link.Peer.Id))
                 {
-                    // A new leader may have overwritten the entry that removed it.
+                    // A new leader may have overwritten the entry that removed this member.
                     link.LeftMs = -1;
                 }
                 else if (!link.IsNonMember && link.LeftMs < 0)
@@ -172,7 +169,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
             PeerLog.Ended(_log, from.Name, from.Id, StatusOf(from.Id), channel, why);
         }
 
-        // If the peer's process ended, its other direction is dead too: check it before anything waits for a response there.
+        // If the peer's process ended, the outgoing connection is dead too. Check it now, before a request waits on it.
         ProbePeer(from.Id);
         socket.Dispose();
         lock (_gate)
@@ -259,7 +256,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         }
     }
 
-    /// <summary>Updates a node's description. An open connection stays, even if the address has changed: its handshake has proved who is there, and frames in
+    /// <summary>Updates a node's description. An open connection stays, even if the address has changed: its handshake has verified the peer, and frames in
     /// flight must not be lost. A new address matters only for the next attempt to connect.</summary>
     private void Redescribe(PeerLink link, Member peer, bool isNonMember)
     {
@@ -289,7 +286,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         return true;
     }
 
-    /// <summary>Closes the channels to members that left long ago, and to non-members that sent nothing.</summary>
+    /// <summary>Closes the channels to members that were removed long ago, and to non-members that have no incoming connection.</summary>
     private void CloseLeft()
     {
         List<PeerLink> closed = [];
@@ -353,8 +350,8 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         }
     }
 
-    /// <summary>Addresses to try for a peer; the one from its own handshake comes last. A node that moved must be reachable before the configuration has its
-    /// new address. A wrong address does no harm, because the handshake checks the cluster and both ids.</summary>
+    /// <summary>Addresses to try for a peer; the address from the peer's handshake comes last. A node that moved must be reachable before the configuration has
+    /// its new address. A wrong address does no harm, because the handshake checks the cluster id and both node ids.</summary>
     public IReadOnlyList<string> AddressesOf(Member peer)
     {
         IReadOnlyList<string> said = _addressesOf(peer);
@@ -386,7 +383,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
 }
 
 /// <summary>The methods of the node that the transport calls.</summary>
-/// <param name="Receive">A frame has arrived. Returns what is wrong with it, or null.</param>
+/// <param name="Receive">Called for each received frame. Returns an error message for an invalid frame, or null.</param>
 /// <param name="Connected">A channel to a peer is ready to send.</param>
 /// <param name="Lost">A channel to a peer is lost, with everything that was queued.</param>
 /// <param name="Removed">A member says that this node was removed from the cluster; the text says who and why.</param>

@@ -25,6 +25,6 @@ internal static class ProbeClient
         return node;
     }
 
-    /// <summary>Discovery calls IP addresses, and certificates name hosts. The host that a node states counts only if DNS agrees.</summary>
+    /// <summary>Whether the host that a node advertises resolves to the probed address. Discovery probes IP addresses, but certificates name hosts.</summary>
     private static bool LeadsTo(string stated, string called) => PeerAddress.Parse(stated).Resolve().Intersect(PeerAddress.Parse(called).Resolve()).Any();
 }

@@ -4,7 +4,7 @@ using RaftStore.Raft.Log;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Frames waiting to be sent on one connection, in order, limited in bytes. The first one may be sent in part. Not thread-safe.</summary>
+/// <summary>The queue of frames to send on one connection, limited in bytes. The first frame may be partly sent. Not thread-safe.</summary>
 internal sealed class SendQueue(int maxBytes)
 {
     private readonly Queue<PeerFrame> _frames = new();
@@ -16,7 +16,7 @@ internal sealed class SendQueue(int maxBytes)
     /// <summary>Bytes not sent.</summary>
     public long Bytes { get; private set; }
 
-    /// <summary>Adds a frame if the limit allows it; an empty queue takes any.</summary>
+    /// <summary>Adds a frame if the byte limit allows it. An empty queue accepts a frame of any size.</summary>
     public bool TryAdd(PeerFrame frame)
     {
         int length = frame.LengthBytes;

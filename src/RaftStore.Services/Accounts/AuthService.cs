@@ -5,18 +5,17 @@ using RaftStore.Services.Keys;
 
 namespace RaftStore.Services.Accounts;
 
-/// <summary>A change of users, roles and tokens, decided from one state of them, or the reason to refuse it.</summary>
+/// <summary>Either a change to users, roles and tokens, based on one view of them, or the reason to refuse the request.</summary>
 /// <param name="Change">The change; null if there is nothing to change.</param>
-/// <param name="Problem">Why nothing may be changed; null if it may.</param>
+/// <param name="Problem">Why the change is refused; null if it is allowed.</param>
 internal readonly record struct AuthDecision(AuthChange? Change, Problem? Problem)
 {
-    /// <summary>A refusal.</summary>
     public static AuthDecision Refuse(ProblemType type, string detail) => new(null, new Problem(type, detail));
 }
 
 /// <summary>A new token.</summary>
 /// <param name="Token">The token, which nobody can look up later.</param>
-/// <param name="ExpiresMs">When it ends, in milliseconds since 1970; 0 for never.</param>
+/// <param name="ExpiresMs">When the token expires, in milliseconds since 1970; 0 for never.</param>
 internal sealed record NewToken(string Token, long ExpiresMs);
 
 /// <summary>Shows and changes users, roles and tokens, for every API.</summary>
@@ -65,7 +64,7 @@ internal sealed class AuthService(KvService store, Permissions permissions, Pass
             ChangeOutcome outcome = await store.WriteAsync(call, decision.Change);
             if (outcome.Problem?.Type != ProblemType.ConditionFailed)
             {
-                // Afterwards this node knows the change, too, whichever one has made it.
+                // The read makes this node apply the change before it responds, even if another node proposed the change.
                 return outcome.Problem ?? (await ReadAsync(call with { Permission = RequiredPermission.None })).Problem;
             }
         }
@@ -77,13 +76,13 @@ internal sealed class AuthService(KvService store, Permissions permissions, Pass
 
     /// <summary>Creates a user, or changes an existing one.</summary>
     /// <param name="password">The new password; null to keep the present one.</param>
-    /// <param name="roles">The names of their roles; null to keep the present ones.</param>
-    /// <param name="condition">Whether there must be such a user, or must not.</param>
+    /// <param name="roles">The names of the user's roles; null to keep the current roles.</param>
+    /// <param name="condition">Whether the user must already exist, or must not exist.</param>
     public ValueTask<Problem?> PutUserAsync(ServiceCall call, string name, string? password, IReadOnlyList<string>? roles, KvConditionKind condition)
         => PutUserAsync(call, name, roles, condition, _ => password is null ? default : passwords.HashAsync(password));
 
-    /// <summary>Does the same with a hash that the caller makes.</summary>
-    /// <param name="makeHash">Gets the user, if there is one. Returns the new hash, or null to keep the present one, or why there is none.</param>
+    /// <summary>Creates or changes a user, with a password hash that the caller provides.</summary>
+    /// <param name="makeHash">Receives the existing user, if any. Returns the new hash, null to keep the current hash, or an error.</param>
     public async ValueTask<Problem?> PutUserAsync(ServiceCall call, string name, IReadOnlyList<string>? roles, KvConditionKind condition,
         Func<AuthAccount?, ValueTask<(string? Hash, Problem? Problem)>> makeHash)
     {
@@ -96,7 +95,7 @@ internal sealed class AuthService(KvService store, Permissions permissions, Pass
 
         (string? hash, Problem? unusable) = await makeHash(current!.FindUser(name));
 
-        // The cluster proposes the change. That is safe: it only applies to the very revision of the rules by which it was authorized.
+        // Proposing as the cluster is safe, because the change applies only to the revision of the auth rules that authorized the caller.
         return unusable ?? await ChangeAsync(call with { Caller = Caller.Cluster }, rules => (condition, rules.FindUser(name)) switch
         {
             _ when AuthorizeUserChange(call, rules, name, roles) is { } denied => new AuthDecision(null, denied),
@@ -108,8 +107,8 @@ internal sealed class AuthService(KvService store, Permissions permissions, Pass
     }
 
     /// <summary>Decides how to create or change a user.</summary>
-    /// <param name="hash">That of a new password; null to keep the present one.</param>
-    /// <param name="roles">Null to keep the present ones.</param>
+    /// <param name="hash">The hash of the new password; null to keep the current password.</param>
+    /// <param name="roles">The new roles; null to keep the current roles.</param>
     public static AuthDecision ChangeUser(AuthView rules, string name, string? hash, IReadOnlyList<string>? roles)
     {
         if (FindMissingRole(rules, roles) is { } missing)
@@ -123,7 +122,7 @@ internal sealed class AuthService(KvService store, Permissions permissions, Pass
         return new AuthDecision(new AuthChange(rules.Revision, rules.IsEnabled) { Puts = [user] }, null);
     }
 
-    /// <summary>Decides how to remove a role, also from everybody who has it.</summary>
+    /// <summary>Builds the change that deletes a role and revokes it from every account.</summary>
     public static AuthDecision RemoveRole(AuthView rules, AuthRole role) => new(new AuthChange(rules.Revision, rules.IsEnabled)
     {
         Removals = [role],
@@ -132,7 +131,7 @@ internal sealed class AuthService(KvService store, Permissions permissions, Pass
     }, null);
 
     /// <summary>Makes a token for a machine.</summary>
-    /// <param name="lifeMs">How long it lasts, in milliseconds; 0 for ever.</param>
+    /// <param name="lifeMs">The token's lifetime in milliseconds; 0 for no expiry.</param>
     public async ValueTask<(NewToken? Made, Problem? Problem)> MakeTokenAsync(ServiceCall call, string name, IReadOnlyList<string> roles, long lifeMs)
     {
         NewToken made = new(TokenHash.NewToken(), lifeMs == 0 ? 0 : NowMs + lifeMs);
@@ -149,12 +148,12 @@ internal sealed class AuthService(KvService store, Permissions permissions, Pass
         return refused is null ? (made, null) : (null, refused);
     }
 
-    /// <summary>Gives a user a token for their password.</summary>
+    /// <summary>Checks a user's password and issues a token.</summary>
     public async ValueTask<(NewToken? Made, Problem? Problem)> LogInAsync(ServiceCall asked, string user, string password)
     {
         asked.Audit?.NoteAbout(user);
 
-        // The cluster's newest users count: this node may be behind.
+        // Use the cluster's latest users, because this node may be behind.
         ServiceCall call = new(Caller.Cluster, RequiredPermission.Authenticated) { WaitsForLeader = asked.WaitsForLeader };
         (AuthView? rules, Problem? unread) = await ReadAsync(call);
         if (rules is null)
@@ -174,7 +173,7 @@ internal sealed class AuthService(KvService store, Permissions permissions, Pass
         return outcome.Problem is { } refused ? (null, refused) : (made, null);
     }
 
-    /// <summary>Changing a user needs the permission 'auth'. Users who have a password may change it without, if their roles stay the same.</summary>
+    /// <summary>Changing a user needs the permission 'auth', except when users change their own existing password and keep their roles.</summary>
     private static Problem? AuthorizeUserChange(in ServiceCall call, AuthView rules, string name, IReadOnlyList<string>? roles)
     {
         if (rules.FindUser(name) is { Secret.Length: > 0 } user && user.Number == call.Caller.Account && roles?.SequenceEqual(user.Roles) != false)

@@ -2,15 +2,14 @@ using RaftStore.Kv;
 
 namespace RaftStore.Services.Audit;
 
-/// <summary>What the audit log will say about one request. It collects the keys where their permissions are checked, so no request can touch a key without a
-/// trace.</summary>
-/// <param name="log">Where it is written.</param>
+/// <summary>Collects the audit data of one request. Keys are recorded during the permission check, so no request can access a key without a trace.</summary>
+/// <param name="log">The audit log to write to.</param>
 /// <param name="action">What was asked for.</param>
 /// <param name="who">The caller's name; null if it is unauthenticated.</param>
 /// <param name="from">Where the request came from.</param>
 internal sealed class AuditEntry(AuditLog log, string action, string? who, string? from)
 {
-    /// <summary>How many keys or ranges a line names. A request with more has further lines before its last, with the outcome <c>continued</c>.</summary>
+    /// <summary>The most keys or ranges in one line. A request with more gets several lines; all but the last have the outcome <c>continued</c>.</summary>
     private const int MaxKeys = HardLimits.MaxPlainOperations;
 
     /// <summary>Paths and names are cut after this many characters, because an attacker may have chosen them.</summary>
@@ -21,10 +20,10 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     private long _revision;
     private bool _isWritten;
 
-    /// <summary>True if a machine's token asked. A user may have the same name.</summary>
+    /// <summary>True if the caller used a machine token. A token and a user may have the same name.</summary>
     public bool IsOfToken { get; init; }
 
-    /// <summary>True if no limit holds back such requests: the sender has no name though one is needed, or is over their rate already.</summary>
+    /// <summary>True if the request may be part of a flood: the caller is unauthenticated while authentication is on, or is already rate-limited.</summary>
     public bool MayBeFlood { get; init; }
 
     /// <summary>Whether a transaction's comparisons held; null for other requests.</summary>
@@ -44,7 +43,7 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     /// <summary>Notes the revision that a request has made or read.</summary>
     public void NoteRevision(long revision) => _revision = Math.Max(_revision, revision);
 
-    /// <summary>Writes a line. A stream of watches has one for each.</summary>
+    /// <summary>Writes a line. A watch stream writes one line per watch.</summary>
     /// <param name="outcome"><c>ok</c>, or what was wrong.</param>
     public void Write(string outcome)
     {
@@ -55,7 +54,7 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
         _keys.Clear();
     }
 
-    /// <summary>Writes the line at the end of the request, unless that has been done.</summary>
+    /// <summary>Writes the line at the end of the request, unless the line is already written.</summary>
     public void End(string outcome)
     {
         if (!_isWritten)
@@ -68,7 +67,7 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
 
     private void Note(KeyRange keys, KeyAccess access)
     {
-        // A range must not hide a write within it. But a key that is both read and written is named once.
+        // A write inside a recorded range is listed separately. A key that is both read and written is listed once.
         bool isWrite = access == KeyAccess.Write;
         int same = _keys.FindIndex(known => known.Keys.Contains(keys) && (keys.Contains(known.Keys) || !(isWrite || known.IsWrite)));
         if (same >= 0)
@@ -91,11 +90,11 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
 internal readonly record struct AuditedKeys(KeyRange Keys, bool IsWrite);
 
 /// <summary>A line of the audit log.</summary>
-/// <param name="Skipped">How many lines of a flood were left out before it.</param>
+/// <param name="Skipped">How many lines were discarded by throttling before this line.</param>
 internal sealed record AuditLine(
     DateTimeOffset Time, string? Who, string? From, string Action, string? About, IReadOnlyList<AuditedKeys> Keys, string Outcome, long Revision,
     bool IsOfToken = false, bool? Succeeded = null, long Skipped = 0)
 {
-    /// <summary>About how much memory it takes.</summary>
+    /// <summary>The approximate memory size of the line, in bytes.</summary>
     public long Bytes => 1024 + Keys.Sum(one => 64L + one.Keys.Start.Length + (one.Keys.End?.Length ?? 0));
 }

@@ -14,7 +14,7 @@ internal sealed class AuditLog : IAsyncDisposable
     /// <summary>How many full files are kept.</summary>
     private const int MaxOldFiles = 10;
 
-    /// <summary>Memory for lines that wait to be written: 60,000 ordinary ones, or a few of the longest.</summary>
+    /// <summary>Memory for lines that wait to be written: enough for 60,000 ordinary lines, or a few lines of maximum length.</summary>
     private const long MaxWaitingBytes = 64 << 20;
 
     private const int BatchBytes = 64 << 10;
@@ -27,7 +27,7 @@ internal sealed class AuditLog : IAsyncDisposable
     private readonly ILogger _log;
     private readonly Channel<AuditLine> _waiting = Channel.CreateUnbounded<AuditLine>(new UnboundedChannelOptions { SingleReader = true });
 
-    /// <summary>At this rate a flood needs days to fill the default files. Wrong passwords have their own share, so that cheap requests cannot hide
+    /// <summary>Throttles flood lines so that filling the default files takes days. Wrong passwords have a separate limit, so floods cannot hide
     /// them.</summary>
     private readonly PartitionedRateLimiter<AuditLine> _floodLines = PartitionedRateLimiter.Create<AuditLine, bool>(line =>
         RateLimitPartition.GetTokenBucketLimiter(line.About is not null && line.Outcome == ProblemType.Unauthenticated.Name,
@@ -42,7 +42,7 @@ internal sealed class AuditLog : IAsyncDisposable
     private volatile bool _isBroken;
 
     /// <summary>Opens the file.</summary>
-    /// <exception cref="SettingsException">That is not possible.</exception>
+    /// <exception cref="SettingsException">The file cannot be opened.</exception>
     public AuditLog(AuditSettings settings, string node, ILogger log)
     {
         (_settings, _node, _log) = (settings, node, log);
@@ -64,8 +64,8 @@ internal sealed class AuditLog : IAsyncDisposable
     /// <summary>True if requests must be refused, because they could not be recorded.</summary>
     public bool MustRefuse => _settings.RefusesWhenFull && (_isBroken || Interlocked.Read(ref _waitingBytes) >= MaxWaitingBytes / 2);
 
-    /// <summary>Adds a line. It is lost if too many wait.</summary>
-    /// <param name="mayBeFlood">True to only count it if there are many such lines. An attacker could otherwise push all evidence out of the files.</param>
+    /// <summary>Queues a line. The line is discarded if the queue is full.</summary>
+    /// <param name="mayBeFlood">True to throttle the line: excess lines are only counted, so an attacker cannot push evidence out of the files.</param>
     public void Write(AuditLine line, bool mayBeFlood = false)
     {
         using RateLimitLease? permit = mayBeFlood ? _floodLines.AttemptAcquire(line) : null;
@@ -138,7 +138,7 @@ internal sealed class AuditLog : IAsyncDisposable
             }
             catch (IOException) when (_file.CanSeek)
             {
-                // A part of a line would make the next one unreadable.
+                // Truncate the partly written line, which would make the next line unreadable.
                 _file.SetLength(before);
                 throw;
             }

@@ -5,14 +5,12 @@ using RaftStore.Kv;
 
 namespace RaftStore.Services.Audit;
 
-/// <summary>Writes keys as fields: <c>key</c>, <c>prefix</c>, or <c>start</c> and <c>end</c>. If one is not text, its field ends in 64 and has
-/// base64url.</summary>
+/// <summary>Writes the fields <c>key</c>, <c>prefix</c>, or <c>start</c> and <c>end</c>. A binary key is base64url, in a field whose name ends in 64.</summary>
 internal static class KeysJson
 {
     /// <summary>The suffix of the name of a field whose value is base64url.</summary>
     public const string BytesSuffix = "64";
 
-    /// <summary>Writes the fields.</summary>
     public static void Write(Utf8JsonWriter json, KeyRange keys)
     {
         if (keys.IsSameAs(KeyRange.Only(keys.Start)))

@@ -19,7 +19,7 @@ internal sealed class Authenticator(NodeHost host, Permissions permissions, Pass
 
     private readonly ConditionalWeakTable<X509Certificate2, string> _names = [];
 
-    /// <summary>Tokens that were valid not long ago, with what made them so.</summary>
+    /// <summary>A cache of recently validated tokens, each with the auth rules that validated it.</summary>
     private readonly ConcurrentDictionary<string, KnownToken> _known = new(StringComparer.Ordinal);
 
     /// <summary>Checks a name and a password.</summary>
@@ -57,7 +57,7 @@ internal sealed class Authenticator(NodeHost host, Permissions permissions, Pass
         NameIn(certificate) is { } name ? CallerOf(rules.FindUser(name), anonymous) : anonymous;
 
     /// <summary>Checks a token, with or without the Bearer prefix.</summary>
-    /// <param name="extendsLogin">True if a login lasts for <c>--login-ttl</c> after this use, as in etcd.</param>
+    /// <param name="extendsLogin">True to extend the login to <c>--login-ttl</c> after this use, as in etcd.</param>
     public ValueTask<(Caller Caller, Problem? Problem)> IdentifyAsync(Caller anonymous, AuthView? rules, string presented, bool extendsLogin)
     {
         ReadOnlySpan<char> token = (presented.StartsWith(Bearer, StringComparison.OrdinalIgnoreCase) ? presented.AsSpan(Bearer.Length) : presented).Trim();
@@ -74,7 +74,7 @@ internal sealed class Authenticator(NodeHost host, Permissions permissions, Pass
         return new((known.Caller with { From = anonymous.From }, null));
     }
 
-    /// <summary>Moves the end of a login through the log, in the background. It adds an eighth, so that most uses need no entry.</summary>
+    /// <summary>Proposes a later expiry for a login, in the background. An extra eighth of the TTL is added, so most uses need no log entry.</summary>
     private void Extend(KnownToken known)
     {
         (long nowMs, long extendedMs) = (NowMs, Volatile.Read(ref known.ExtendedMs));
@@ -179,10 +179,10 @@ internal sealed class Authenticator(NodeHost host, Permissions permissions, Pass
     }
 
     /// <summary>A valid token.</summary>
-    /// <param name="Rules">The users and tokens that made it valid. A change of them makes the node look again.</param>
+    /// <param name="Rules">The auth rules that validated the token. When the rules change, the node validates the token again.</param>
     private sealed record KnownToken(AuthView Rules, Caller Caller, UInt128 Hash, long ExpiresMs)
     {
-        /// <summary>The end that this node has last proposed or seen. A machine's token is never extended.</summary>
+        /// <summary>The latest expiry time that this node has proposed or seen. A machine token is never extended.</summary>
         public long ExtendedMs;
     }
 }

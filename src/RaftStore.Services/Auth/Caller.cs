@@ -12,10 +12,10 @@ internal readonly record struct Caller(long Account, string? Name, IPAddress? Fr
     /// <summary>The revision of the password or token that the caller presented; see <see cref="AuthAccount"/>.</summary>
     public long SecretRevision { get; init; }
 
-    /// <summary>A node that acts for the cluster and not for a client.</summary>
+    /// <summary>The caller for requests that a node makes on behalf of the cluster, not of a client.</summary>
     public static readonly Caller Cluster = new(AuthAccount.ClusterNumber, "cluster");
 
-    /// <summary>When a machine's token ends, in milliseconds since 1970; 0 for never.</summary>
+    /// <summary>When a machine's token expires, in milliseconds since 1970; 0 for never.</summary>
     public long ExpiresMs { get; init; }
 
     /// <summary>The user name that came with a wrong password; null for none.</summary>

@@ -12,19 +12,19 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Auth;
 
-/// <summary>Hashes and checks passwords. Each takes a processor for about a tenth of a second, so only one is worked on at a time.</summary>
+/// <summary>Hashes and checks passwords. Each hash takes about 0.1 s of CPU time, so only one hash is computed at a time.</summary>
 internal sealed partial class Passwords : IDisposable
 {
     /// <summary>The longest password.</summary>
     public const int MaxLength = 1024;
 
-    /// <summary>How many failures a minute one address may have for one user.</summary>
+    /// <summary>The most failed logins per minute for one user from one address.</summary>
     private const int MaxFailures = 10;
 
-    /// <summary>How many failures a minute one address may have in all.</summary>
+    /// <summary>The most failed logins per minute from one address, across all users.</summary>
     private const int MaxAddressFailures = 100;
 
-    /// <summary>How many passwords of one address may wait, and how many addresses. These take turns.</summary>
+    /// <summary>The queue limit, both for password checks from one address and for waiting addresses. The addresses take turns.</summary>
     private const int MaxWaiting = 1000;
 
     /// <summary>The highest cost of a bcrypt hash: about a second. etcd's default is 10.</summary>
@@ -43,14 +43,13 @@ internal sealed partial class Passwords : IDisposable
     private readonly PartitionedRateLimiter<IPAddress> _hashingByAddress = PartitionedRateLimiter.Create<IPAddress, IPAddress>(
         address => RateLimitPartition.GetConcurrencyLimiter(address, _ => new ConcurrencyLimiterOptions { PermitLimit = 1, QueueLimit = MaxWaiting }));
 
-    /// <summary>Passwords that were right, by the hash that each fits. A client that sends one with every request would otherwise have to wait each time. They
-    /// are stored as hashes with a key that only this process knows.</summary>
+    /// <summary>A cache of verified passwords, keyed by the account's stored hash. Without it, a client that sends its password with every request would wait
+    /// for hashing each time. The cache holds only keyed hashes, and only this process knows the key.</summary>
     private readonly ConcurrentDictionary<string, UInt128> _verified = new(StringComparer.Ordinal);
 
     private readonly byte[] _key = RandomNumberGenerator.GetBytes(32);
     private readonly Lazy<string> _dummyHash;
 
-    /// <summary>Prepares to check passwords.</summary>
     public Passwords() => _dummyHash = new Lazy<string>(() => _hasher.HashPassword("", Convert.ToHexString(RandomNumberGenerator.GetBytes(32))));
 
     /// <inheritdoc/>
@@ -63,15 +62,15 @@ internal sealed partial class Passwords : IDisposable
         _hashingByAddress.Dispose();
     }
 
-    /// <summary>Reads a hash that a client of etcd's API has made: bcrypt's, in base64.</summary>
-    /// <returns>The hash, or why it is none.</returns>
+    /// <summary>Parses a base64-encoded bcrypt hash from a client of etcd's API.</summary>
+    /// <returns>The hash, or an error if the text is not a valid hash.</returns>
     public static (string? Hash, Problem? Problem) ReadBcrypt(string base64) =>
         Base64.IsValid(base64) && Encoding.Latin1.GetString(Convert.FromBase64String(base64)) is var hash && BcryptHash().Match(hash) is { Success: true } match
         && int.Parse(match.Groups[1].ValueSpan, CultureInfo.InvariantCulture) is >= 4 and <= MaxBcryptCost
             ? (hash, null) : (null, new Problem(ProblemType.InvalidRequest, $"hashedPassword must be a bcrypt hash of cost 4 to {MaxBcryptCost}, in base64."));
 
     /// <summary>Hashes a new password.</summary>
-    /// <returns>The hash, or why there is none.</returns>
+    /// <returns>The hash, or an error.</returns>
     public async ValueTask<(string? Hash, Problem? Problem)> HashAsync(string password)
     {
         if (password.Length is 0 or > MaxLength)
@@ -83,8 +82,8 @@ internal sealed partial class Passwords : IDisposable
         return turn.IsAcquired ? (await Task.Run(() => _hasher.HashPassword("", password)), null) : (null, TooBusy());
     }
 
-    /// <summary>True if a password was right not long ago, and still is. The quick response would allow guessing at full speed, so an address with too many
-    /// failures always gets false, and must pass <see cref="CheckAsync"/>.</summary>
+    /// <summary>True if the password was verified recently and is still current. This fast path would allow guessing at full speed, so an address with too many
+    /// failures always gets false and must use <see cref="CheckAsync"/>.</summary>
     public bool Remembers(AuthAccount account, string password, IPAddress? from)
     {
         (string, IPAddress) who = (account.Name, from ?? IPAddress.None);
@@ -99,10 +98,10 @@ internal sealed partial class Passwords : IDisposable
         return isCorrect && mayMiss.IsAcquired && mayTry.IsAcquired;
     }
 
-    /// <summary>Checks a password. It takes as long for a user who does not exist, or has no password.</summary>
+    /// <summary>Checks a password. The check takes the same time if the user does not exist or has no password.</summary>
     /// <param name="account">The user; null if there is none with that name.</param>
     /// <param name="from">Where the request comes from.</param>
-    /// <returns>Null if it is right.</returns>
+    /// <returns>Null if the password is correct.</returns>
     public async ValueTask<Problem?> CheckAsync(string user, AuthAccount? account, string password, IPAddress? from)
     {
         IPAddress address = from ?? IPAddress.None;
@@ -112,7 +111,7 @@ internal sealed partial class Passwords : IDisposable
             return Wrong(address);
         }
 
-        // The limits are checked after the wait, so that guesses cannot queue up past them.
+        // The failure limits are checked after the wait, so that queued guesses cannot bypass them.
         using RateLimitLease permit = await _hashingByAddress.AcquireAsync(address);
         using RateLimitLease mayTryAny = _addressFailures.AttemptAcquire(address, permitCount: 0);
         if (!mayTryAny.IsAcquired)

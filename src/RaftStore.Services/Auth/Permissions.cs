@@ -10,7 +10,7 @@ internal sealed class Permissions(NodeHost host)
     private AuthView? _rules;
     private bool _hasCaughtUp;
 
-    /// <summary>The newest rules that this node knows, also while it loads a snapshot; null until it has had a state.</summary>
+    /// <summary>The newest auth rules that this node knows, even while it loads a snapshot; null until the node first has a state.</summary>
     public AuthView? Rules
     {
         get
@@ -31,9 +31,9 @@ internal sealed class Permissions(NodeHost host)
     /// <summary>Records that this node has confirmed with a quorum that its state is current.</summary>
     public void NoteCaughtUp() => _hasCaughtUp = true;
 
-    /// <summary>Checks that a stale read is safe. After a start, the node must have heard from the others once: they may have enabled authentication while it
-    /// was down. A node that finds no leader and knows no user or token serves what it has, because that data was open to everybody.</summary>
-    /// <returns>Null if its rules can be used.</returns>
+    /// <summary>Checks that a stale read is safe. After a start, the node must catch up once, because authentication may have been enabled while it was down. A
+    /// node that finds no leader and knows no user or token serves its data anyway, because that data was open to everybody.</summary>
+    /// <returns>Null if this node's auth rules can be used.</returns>
     public Problem? CheckCaughtUp()
     {
         _hasCaughtUp = _hasCaughtUp || host.Replica?.Status.FreshAsOfMs >= 0;
@@ -64,7 +64,7 @@ internal sealed class Permissions(NodeHost host)
     /// <inheritdoc cref="Outcomes.Denied"/>
     public static Problem Refuse(bool isAuthenticated) => Outcomes.Denied(isAuthenticated);
 
-    /// <summary>The error for a caller whose credentials are no longer valid. etcd's clients log in again when they get it.</summary>
+    /// <summary>The error for a caller whose credentials are no longer valid. etcd's clients log in again after this error.</summary>
     public static Problem LoginEnded()
         => new(ProblemType.Unauthenticated, "The token is unknown, or has ended. Log in again, or ask for a new one.") { IsTokenInvalid = true };
 

@@ -1,6 +1,6 @@
 namespace RaftStore.Services.Auth;
 
-/// <summary>What a caller must be allowed to do. Every endpoint names one.</summary>
+/// <summary>The permission that a caller needs. Every endpoint declares its required permission.</summary>
 [Flags]
 internal enum RequiredPermission
 {
@@ -31,6 +31,6 @@ internal enum RequiredPermission
     /// <summary>The caller must be authenticated, and be allowed to read or write the requested keys. The keys are checked where they are accessed.</summary>
     Keys = 1 << 7,
 
-    /// <summary>Added to an admin permission: users may also make this call about their own account. The handler checks which case it is.</summary>
+    /// <summary>Combined with an admin permission: users without it may still make the call for their own account. The handler checks this.</summary>
     OrSelf = 1 << 8,
 }

@@ -12,9 +12,9 @@ internal readonly record struct ServiceCall(Caller Caller, RequiredPermission Pe
     /// <summary>What a write requires in addition to its own conditions; null for nothing.</summary>
     public WriteGuard? Guard { get; init; }
 
-    /// <summary>True to wait for a leader as etcd does: for the request timeout and two election timeouts, even if none is in sight.</summary>
+    /// <summary>True to wait for a leader as etcd does: for the request timeout and two election timeouts, even if no leader is known.</summary>
     public bool WaitsForLeader { get; init; }
 
-    /// <summary>Notes which keys the call is about, for the audit log; null if there is none.</summary>
+    /// <summary>Notes which keys the call is about, for the audit log; null if the call is not audited.</summary>
     public AuditEntry? Audit { get; init; }
 }

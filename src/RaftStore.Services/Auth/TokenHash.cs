@@ -6,18 +6,17 @@ using System.Text;
 namespace RaftStore.Services.Auth;
 
 /// <summary>What the cluster stores of a token. Tokens are random and long, so they cannot be guessed, and a fast hash is enough.</summary>
-/// <param name="digest">A hash of the token; its first half counts.</param>
+/// <param name="digest">A hash of the token; only its first half is used.</param>
 internal readonly struct TokenHash(ReadOnlySpan<byte> digest)
 {
     private const string Prefix = "rst_";
 
-    /// <summary>Half of the hash.</summary>
+    /// <summary>The first half of the token's hash.</summary>
     public UInt128 Value { get; } = BinaryPrimitives.ReadUInt128BigEndian(digest);
 
     /// <summary>Makes a new token.</summary>
     public static string NewToken() => Prefix + Convert.ToHexString(RandomNumberGenerator.GetBytes(32)).ToLowerInvariant();
 
-    /// <summary>The hash of a token.</summary>
     public static TokenHash Of(string token) => new(SHA256.HashData(Encoding.UTF8.GetBytes(token)));
 
     /// <inheritdoc/>

@@ -9,10 +9,10 @@ namespace RaftStore.Services.Backup;
 /// <summary>Captures the state for the backups of every API, and limits how many are sent at a time.</summary>
 internal sealed class BackupService(NodeHost host, Permissions permissions, ServerSettings settings)
 {
-    /// <summary>How long a reader may stop reading. It is long, because the disk of a backup may hang and there are few of these streams.</summary>
+    /// <summary>How long a backup client may stop reading. The timeout is long, because the client's disk may hang and backup streams are few.</summary>
     public static readonly TimeSpan StallTimeout = TimeSpan.FromMinutes(1);
 
-    /// <summary>Snapshots sent at a time. Each keeps old versions in memory, and a processor busy with checksums.</summary>
+    /// <summary>The most snapshots sent at a time. Each transfer keeps old versions in memory and keeps a processor busy with checksums.</summary>
     private const int MaxStreams = 2;
 
     private int _streams;

@@ -6,7 +6,7 @@ namespace RaftStore.Services.Errors;
 /// <summary>The only place that turns the outcome of a request into an error response.</summary>
 internal static class Outcomes
 {
-    /// <summary>The request needs newer rules than those in force.</summary>
+    /// <summary>The error for a request that needs a newer rules version than the cluster uses.</summary>
     public static readonly Problem NotSupportedByAll =
         new(ProblemType.NotProposed, "Not every member is known to support this yet. Start or upgrade all members, and try again.");
 
@@ -31,7 +31,7 @@ internal static class Outcomes
     public static Problem Loading()
         => new(ProblemType.NotCaughtUp, "This node is loading a snapshot and has no data to serve yet. Ask another node; /v1/status shows the progress.");
 
-    /// <summary>A read lost its versions before it had begun to respond.</summary>
+    /// <summary>The error for a read whose revision was compacted before the response began.</summary>
     public static Problem Of(RevisionCompactedException lost) => new(ProblemType.Compacted, $"{lost.Message} Start again.");
 
     /// <summary>A node that is shutting down takes no new requests.</summary>
@@ -46,7 +46,7 @@ internal static class Outcomes
     public static Problem? BeforeWrite(RefusalReason reason) => OfRefusal(reason, isWrite: true);
 
     /// <summary>The error for a command's result.</summary>
-    /// <returns>Null if the command was carried out, a transaction with either of its branches.</returns>
+    /// <returns>Null if the command was carried out. For a transaction, either branch counts as carried out.</returns>
     public static Problem? OfResult(in KvResult result) => result.Status switch
     {
         KvStatus.Done or KvStatus.ComparisonFailed => null,
@@ -94,7 +94,7 @@ internal static class Outcomes
             "The session of this Idempotency-Key has ended, or the result of the request is forgotten: an earlier try may have been applied, this one was not. "
             + "Read what is there, open a new session (POST /v1/sessions), and go on with it. If you meant no session, use a key that is not NUMBER.NUMBER."),
 
-        // Its version is 1 if the failure branch ran; see KvResult.Within.
+        // The result's Version is 1 if the failure branch ran; see KvResult.Within.
         KvStatus.ResultForgotten => new Problem(ProblemType.ResultForgotten,
             result.Version == 0
                 ? $"This write was applied by revision {result.Revision}, but its response was too long to keep. Read the keys."

@@ -30,6 +30,6 @@ internal sealed record Problem(ProblemType Type, string Detail)
     /// <summary>For 401: true if the caller presented a token that is not valid.</summary>
     public bool IsTokenInvalid { get; init; }
 
-    /// <summary>For a lock: what its holder calls itself; null if unknown.</summary>
+    /// <summary>For a lock error: the owner name of the lock's holder; null if unknown.</summary>
     public string? Owner { get; init; }
 }

@@ -64,7 +64,7 @@ internal sealed record ProblemType(string Name, string Title, int Status)
     public static readonly ProblemType LeaseLimit = new("lease-limit", "This client has as many leases as it may have", 507);
     public static readonly ProblemType QuotaReached = new("quota-reached", "The store has reached its quota", 507);
 
-    /// <summary>All of them.</summary>
+    /// <summary>Every problem type.</summary>
     public static readonly IReadOnlyList<ProblemType> All =
     [
         InvalidRequest, InvalidKey, InvalidParameter, InvalidCondition, InvalidCursor, FutureRevision, InvalidSetting, HostNotAllowed, NotSupported,
@@ -76,6 +76,6 @@ internal sealed record ProblemType(string Name, string Title, int Status)
         NotReady, NotCaughtUp, TooStale, NotProposed, Timeout, DiskFull, LeaseLimit, QuotaReached,
     ];
 
-    /// <summary>True if a write that ends with this error may have been applied. After any other error it was not.</summary>
+    /// <summary>True if a write that ends with this error may have been applied. After any other error the write was not applied.</summary>
     public bool LeavesOutcomeUnknown => Status is 500 or 504 || this == SessionExpired || this == ResultForgotten;
 }

@@ -14,13 +14,13 @@ namespace RaftStore.Services.Keys;
 /// timeouts are decided here. Needs a node of a formed cluster.</summary>
 internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuota quota, ServerSettings settings)
 {
-    /// <summary>How long a transaction may always be, in bytes.</summary>
+    /// <summary>The transaction size that is always allowed, in bytes.</summary>
     private const int TransactionBytes = 4 << 20;
 
-    /// <summary>Space for the keys of a transaction with the longest value. With it, the command still fits into a log entry.</summary>
+    /// <summary>Extra bytes for the keys of a transaction that holds a value of maximum length. The whole command still fits into a log entry.</summary>
     private const int TransactionOverheadBytes = 16 << 10;
 
-    /// <summary>How long a write waits for the latest rules, in milliseconds. A new cluster gets them just after its first election.</summary>
+    /// <summary>How long a write waits for the latest rules version, in milliseconds. A new cluster upgrades just after its first election.</summary>
     private const int UpgradeTimeoutMs = 2000;
 
     private const int UpgradePollMs = 10;
@@ -45,7 +45,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
         => new(this, call, constraints, WaitForConsistencyAsync(call, constraints, resumeOn));
 
     /// <summary>Returns the state to read from once this node is as recent as the read requires.</summary>
-    /// <param name="refusal">Why this node did not become so recent.</param>
+    /// <param name="refusal">Why this node could not catch up, if it could not.</param>
     public ReadOutcome EndRead(in ServiceCall call, in ReadConstraints constraints, RefusalReason refusal)
     {
         if (!constraints.IsStale && refusal == RefusalReason.None)
@@ -82,10 +82,10 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
             : new PendingChange(ProposeAsync(call, command.Encode(), command.ValueBytes > 0, resumeOn), audit: call.Audit);
     }
 
-    /// <summary>Carries out a transaction, or refuses it. One that only reads is served by a read, without an entry in the log. The caller
-    /// must dispose of the outcome.</summary>
-    /// <param name="isStale">True if such a read need not be linearizable.</param>
-    /// <param name="uncountedBytes">How much of its encoding does not count towards <see cref="CheckTransactionAsync"/>.</param>
+    /// <summary>Carries out a transaction, or refuses it. A read-only transaction is served like a read, without a log entry. The caller must dispose of the
+    /// outcome.</summary>
+    /// <param name="isStale">True if a read-only transaction need not be linearizable.</param>
+    /// <param name="uncountedBytes">Bytes of the encoded transaction that do not count towards <see cref="CheckTransactionAsync"/>.</param>
     public async ValueTask<ChangeOutcome> TransactAsync(ServiceCall call, KvTransaction transaction, bool isStale = false, int uncountedBytes = 0)
     {
         if (Check(transaction) is { } refused)
@@ -122,8 +122,8 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
         }
     }
 
-    /// <summary>Checks a transaction's length: it may be as long as the longest value, but always 4 MiB.</summary>
-    /// <returns>Null if it is not too long.</returns>
+    /// <summary>Checks a transaction's length. The limit is the maximum value size plus space for keys, but at least 4 MiB.</summary>
+    /// <returns>Null if the transaction is within the limit.</returns>
     public async ValueTask<Problem?> CheckTransactionAsync(long bytes)
     {
         if (bytes <= TransactionBytes || await CheckValueAsync(bytes - TransactionOverheadBytes) is not { } refused)
@@ -148,15 +148,15 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
             return ReadOutcome.Refused(refused);
         }
 
-        // A leader with an older build does not tell this node what to wait for. A linearizable read makes it catch up.
+        // A leader with an older build does not tell this node what to wait for. A linearizable read makes this node catch up.
         ReadOutcome after = await ReadAsync(call, default);
         return after.Problem is null
             ? after : ReadOutcome.Refused(
             new Problem(ProblemType.Timeout, "The settings are changed, but this node could not read them back in time. Ask for them again."));
     }
 
-    /// <summary>Raises the revision above all that another store can have given out, and compacts all history.</summary>
-    /// <param name="aboveRevision">The last revision that is known of that store.</param>
+    /// <summary>Raises the revision above every revision that another store can have issued, and compacts all history.</summary>
+    /// <param name="aboveRevision">The last known revision of the other store.</param>
     public async ValueTask<ChangeOutcome> BumpRevisionAsync(ServiceCall call, long aboveRevision)
     {
         ReadOutcome read = await ReadAsync(call, default);
@@ -170,7 +170,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
             return new ChangeOutcome(default, Outcomes.NotSupportedByAll);
         }
 
-        // A repeated request makes another command, because the clock has moved. So it bumps again, which does no harm.
+        // The command depends on the clock, so a retry cannot be deduplicated. The retry bumps the revision again, which does no harm.
         call = call with { Guard = call.Guard is { Lock: not null } guard ? guard with { OnceKey = null, Acknowledged = 0 } : null };
         long nowMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
         return HistoryFork.Above(Math.Max(aboveRevision, read.View.Revision), nowMs) is { } revision and <= HistoryFork.MaxRequested
@@ -178,8 +178,8 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
             : new ChangeOutcome(default, new Problem(ProblemType.InvalidRequest, HistoryFork.TooHigh));
     }
 
-    /// <summary>Checks a value's length before the value is there. If this node knows a lower limit than the value needs, it confirms a read and checks
-    /// again: it may be behind, and the cluster may allow more by now.</summary>
+    /// <summary>Checks a value's length before the value is received. If the value exceeds the cluster's limit as this node knows it, the node catches up and
+    /// checks again, because the limit may have been raised.</summary>
     /// <returns>Null if the value is not too long.</returns>
     public async ValueTask<Problem?> CheckValueAsync(long valueBytes)
     {
@@ -198,7 +198,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
     }
 
     /// <summary>Adds a reader for the deferred parts of a result.</summary>
-    /// <param name="before">A reader from before the command, which has kept what they need in memory.</param>
+    /// <param name="before">A reader opened before the command. It has kept the data for the deferred parts in memory.</param>
     private ChangeOutcome WithReader(in ChangeOutcome outcome, KvReader? before)
     {
         if (outcome.Problem is not null || !outcome.Result.HasDeferred)
@@ -219,7 +219,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
             : new Problem(ProblemType.InvalidKey, $"A key is empty or too long: it must have 1 to {HardLimits.MaxKeyBytes} bytes.");
     }
 
-    /// <summary>Proposes a command, unless a member could not read it, or this node has no space for it.</summary>
+    /// <summary>Proposes a command, unless some member could not decode the command or this node has no space for it.</summary>
     private ValueTask<WriteOutcome> ProposeAsync(in ServiceCall call, ReadOnlyMemory<byte> command, bool hasValues, ResumeOn resumeOn) =>
         View?.Rules < RulesVersion.Latest ? ProposeIfSupportedAsync(call, command, hasValues) : ProposeWithinQuotaAsync(call, command, hasValues, resumeOn);
 
@@ -227,7 +227,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
         await WaitForRulesAsync(KvCommand.RulesFor(command.Span)) ? await ProposeWithinQuotaAsync(call, command, hasValues, ResumeOn.ThreadPool)
             : new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.OldRules, default);
 
-    /// <summary>Waits a moment for some rules. While nothing has been written, it waits for the latest: their defaults are those of a new cluster.</summary>
+    /// <summary>Waits briefly for a rules version. An unwritten store waits for the latest version, which has the defaults for a new cluster.</summary>
     /// <returns>False if the rules in force are older than <paramref name="needed"/>.</returns>
     private async ValueTask<bool> WaitForRulesAsync(RulesVersion needed)
     {
@@ -240,7 +240,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
         return (View?.Rules ?? RulesVersion.V1) >= needed;
     }
 
-    /// <summary>Proposes a command, unless it has values and is beyond this node's quota.</summary>
+    /// <summary>Proposes a command, unless the command writes values and would exceed this node's quota.</summary>
     private ValueTask<WriteOutcome> ProposeWithinQuotaAsync(in ServiceCall call, ReadOnlyMemory<byte> command, bool hasValues, ResumeOn resumeOn) =>
         hasValues && quota.IsExceeded(command.Length) && MayPropose(call.Caller, command)
             ? ProposeIfItFitsAsync(call, command) : ProposeAsync(call, command, resumeOn);
@@ -254,7 +254,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
         ReadOnlyMemory<byte> guarded = call.Guard?.Around(command) ?? command;
         if (call.Audit is { } audit)
         {
-            // What a command must ask for are the keys that it is about.
+            // Run the permission check only to record the command's keys for the audit log.
             KvCommand.IsAllowed(guarded.Span, audit.Telling(AccountPermissions.All, revision: 0));
         }
 
@@ -268,7 +268,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
             ? Replica.WriteAsync(acting, DeadlineOf(call), resumeOn, call.WaitsForLeader) : ProposeByNewestRulesAsync(call, guarded, acting);
     }
 
-    /// <summary>Keeps out of the log what the caller may not do. This node may not know of a new permission yet, so it asks the cluster first.</summary>
+    /// <summary>Keeps forbidden commands out of the log. This node may not know of a new permission yet, so it catches up before it refuses.</summary>
     private async ValueTask<WriteOutcome> ProposeByNewestRulesAsync(ServiceCall call, ReadOnlyMemory<byte> command, ReadOnlyMemory<byte> acting)
     {
         RefusalReason unsure = await Replica.ConfirmReadAsync(DeadlineOf(call));
@@ -383,7 +383,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
     };
 
     /// <summary>Checks that a list can continue at the revision of its first page.</summary>
-    /// <returns>Null if it can.</returns>
+    /// <returns>Null if the list can continue.</returns>
     private static Problem? CheckContinued(KvView view, long revision, bool isStale) => view.ReadabilityOf(revision) switch
     {
         RevisionReadability.Readable => null,

@@ -22,7 +22,6 @@ internal readonly struct PendingChange(ValueTask<WriteOutcome> written, Problem?
         /// <summary>True if there is an outcome.</summary>
         public bool IsCompleted => written.IsCompleted;
 
-        /// <summary>The outcome.</summary>
         public ChangeOutcome GetResult()
         {
 #pragma warning disable VSTHRD002 // This is the awaiter: "await" calls it when there is a result.
@@ -42,10 +41,10 @@ internal readonly struct PendingChange(ValueTask<WriteOutcome> written, Problem?
 
 /// <summary>The outcome of a write.</summary>
 /// <param name="Result">The store's response; empty if the write did not reach it.</param>
-/// <param name="Problem">Null if the write was applied. Otherwise why not; <see cref="ProblemType.LeavesOutcomeUnknown"/> says if it may have been.</param>
+/// <param name="Problem">Null if the write was applied. After an error, see <see cref="ProblemType.LeavesOutcomeUnknown"/>.</param>
 internal readonly record struct ChangeOutcome(KvResult Result, Problem? Problem) : IDisposable
 {
-    /// <summary>Reads what the result has <see cref="KvResult.Deferred"/>; null if there is nothing of that kind.</summary>
+    /// <summary>Reads the <see cref="KvResult.Deferred"/> parts of the result; null if there are none.</summary>
     public KvReader? Reader { get; init; }
 
     /// <inheritdoc/>

@@ -19,7 +19,7 @@ internal readonly struct PendingRead
     /// <param name="store">Has the state to read from.</param>
     /// <param name="call">Who reads.</param>
     /// <param name="constraints">How recent the state must be.</param>
-    /// <param name="recent">Completes when this node is that recent, or cannot be.</param>
+    /// <param name="recent">Completes when this node has caught up far enough, or has failed to.</param>
     public PendingRead(KvService store, in ServiceCall call, in ReadConstraints constraints, ValueTask<RefusalReason> recent)
     {
         _store = store;
@@ -42,7 +42,6 @@ internal readonly struct PendingRead
         /// <summary>True if there is an outcome.</summary>
         public bool IsCompleted => _read._recent.IsCompleted;
 
-        /// <summary>The outcome.</summary>
         public ReadOutcome GetResult()
         {
 #pragma warning disable VSTHRD002 // This is the awaiter: "await" calls it when there is a result.

@@ -4,7 +4,7 @@ namespace RaftStore.Services.Keys;
 
 /// <summary>How recent a read must be, and of which revision.</summary>
 /// <param name="IsStale">True to read this node's own state as it is; false for a linearizable read.</param>
-/// <param name="MinRevision">The read waits until this node has reached it; 0 for none.</param>
+/// <param name="MinRevision">The read waits until this node has reached this revision; 0 for none.</param>
 /// <param name="MaxStalenessMs">How old a stale read may be, in milliseconds; null for any age.</param>
 /// <param name="Revision">The revision to read; null for the latest.</param>
 /// <param name="Continues">True if an earlier read of the same list was at <paramref name="Revision"/>.</param>

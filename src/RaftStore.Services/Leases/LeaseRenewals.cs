@@ -4,11 +4,11 @@ using RaftStore.Services.Keys;
 
 namespace RaftStore.Services.Leases;
 
-/// <summary>Renews leases, many in one entry: those that arrive while others are being renewed go together in the next one.</summary>
-/// <param name="renewAsync">Renews these leases, at most <see cref="RenewLeasesCommand.MaxCount"/>, and returns a part for each.</param>
+/// <summary>Batches lease renewals. Renewals that arrive while one batch is in flight share the next log entry.</summary>
+/// <param name="renewAsync">Renews these leases, at most <see cref="RenewLeasesCommand.MaxCount"/>, and returns one result part per lease.</param>
 internal sealed class LeaseRenewals(Func<long[], Task<ChangeOutcome>> renewAsync)
 {
-    /// <summary>The next entry leaves after this time, even if the one before has no result yet: that may take until its deadline.</summary>
+    /// <summary>The next batch is proposed after this time even if the previous batch has no result yet, which can take until its deadline.</summary>
     private static readonly TimeSpan LongestWait = TimeSpan.FromMilliseconds(50);
 
     private readonly Lock _gate = new();
@@ -16,7 +16,7 @@ internal sealed class LeaseRenewals(Func<long[], Task<ChangeOutcome>> renewAsync
     private bool _isSending;
 
     /// <summary>Renews a lease.</summary>
-    /// <returns>Its terms in <see cref="KvResult.Lease"/>, or why it was not renewed.</returns>
+    /// <returns>The lease's terms in <see cref="KvResult.Lease"/>, or why it was not renewed.</returns>
     public Task<ChangeOutcome> RenewAsync(long id)
     {
         TaskCompletionSource<ChangeOutcome> caller = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -71,7 +71,7 @@ internal sealed class LeaseRenewals(Func<long[], Task<ChangeOutcome>> renewAsync
         }
         catch (Exception exception)
         {
-            // Each caller reports it, as any other unexpected error.
+            // Pass the exception to every caller, which reports it like any other unexpected error.
             batch.ForEach(renewal => renewal.Caller.TrySetException(exception));
         }
     }

@@ -13,7 +13,7 @@ internal sealed class LeaseService(NodeHost host, KvService store, Permissions p
 
     private KvView? View => host.StartedReplica.View;
 
-    /// <summary>Counts a lease's time to live from now on.</summary>
+    /// <summary>Restarts a lease's time to live.</summary>
     public async ValueTask<ChangeOutcome> RenewAsync(ServiceCall call, long id)
     {
         if (permissions.Rules is { IsEnabled: true } && (View is not { } view || CheckRenewal(call.Caller, view, id) is not null))
@@ -22,7 +22,7 @@ internal sealed class LeaseService(NodeHost host, KvService store, Permissions p
             Problem? refused = Outcomes.BeforeWrite(await host.StartedReplica.ConfirmReadAsync(store.DeadlineOf(call)))
                 ?? (View is { } newest ? CheckRenewal(call.Caller, newest, id) : Outcomes.Loading());
 
-            // An idempotency key may still have its first result, though the lease is gone.
+            // A retry with an idempotency key may still get its original result, even though the lease is gone.
             if (refused is not null && (refused.Type != ProblemType.LeaseNotFound || call.Guard is null))
             {
                 return new ChangeOutcome(default, refused);

@@ -2,13 +2,13 @@ using System.Threading.RateLimiting;
 
 namespace RaftStore.Services.Limits;
 
-/// <summary>Limits bytes per second. The length of a request or response is not known in advance, so it grants any number, then nothing until the debt is paid
-/// off. Acquiring 0 bytes tests for a debt.</summary>
+/// <summary>Limits bytes per second. The length of a request or response is not known in advance, so the limiter grants any amount, then refuses until the
+/// excess has drained. Acquire 0 bytes to test whether the limit is exceeded.</summary>
 internal sealed class ByteRateLimiter(long bytesPerSecond) : RateLimiter
 {
     private readonly Lock _gate = new();
 
-    /// <summary>Bytes of the last second, and what was beyond them.</summary>
+    /// <summary>Bytes counted and not yet drained. They drain at the allowed rate.</summary>
     private long _used;
     private long _countedMs = Environment.TickCount64;
 

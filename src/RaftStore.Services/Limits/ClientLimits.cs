@@ -8,10 +8,10 @@ namespace RaftStore.Services.Limits;
 /// <summary>Per-client limits on requests, bytes, connections and watches. The limiters forget idle clients by themselves.</summary>
 internal sealed class ClientLimits(ServerSettings settings) : IDisposable
 {
-    /// <summary>Tokens are added this often, so that a client is not blocked for a whole second.</summary>
+    /// <summary>The token bucket is refilled this often, in milliseconds, so that a client is not blocked for a whole second.</summary>
     private const int PeriodMs = 100;
 
-    /// <summary>An HTTP/2 stream whose body never ends takes about 6 KiB for 5 to 15 s, even if it is refused. So this is 45 MiB at most.</summary>
+    /// <summary>An HTTP/2 stream whose body never ends holds about 6 KiB for 5 to 15 s, even if it is refused. At this rate, that is at most 45 MiB.</summary>
     private const int UnauthenticatedStreamsPerSecond = 500;
 
     private readonly PartitionedRateLimiter<ClientId>? _requests = Make(settings.RequestsPerSecond, limit => new TokenBucketRateLimiter(PerSecond(limit)));
@@ -35,7 +35,7 @@ internal sealed class ClientLimits(ServerSettings settings) : IDisposable
     }
 
     /// <summary>Counts a request.</summary>
-    /// <returns>Null if the client may send it now.</returns>
+    /// <returns>Null if the client may send the request now.</returns>
     public Problem? TakeRequest(ClientId client)
     {
         if (_bytes is not null && !Has(_bytes, client, permits: 0))
@@ -48,10 +48,10 @@ internal sealed class ClientLimits(ServerSettings settings) : IDisposable
     }
 
     /// <summary>Counts an HTTP/2 stream of an unauthenticated client.</summary>
-    /// <returns>False if its address opens too many.</returns>
+    /// <returns>False if the client's address opens too many streams.</returns>
     public bool TakeUnauthenticatedStream(ClientId client) => Has(_unauthenticated, client, permits: 1);
 
-    /// <summary>Counts what a client has sent or received. It may be more than the client had left; then it must wait until that is made up for.</summary>
+    /// <summary>Counts bytes that a client has sent or received. A client that exceeds its allowance must wait until the excess has drained.</summary>
     public void CountBytes(ClientId client, long bytes)
     {
         if (bytes > 0)
@@ -61,11 +61,11 @@ internal sealed class ClientLimits(ServerSettings settings) : IDisposable
     }
 
     /// <summary>Counts an open connection until the result is disposed of.</summary>
-    /// <returns>Null if there are too many.</returns>
+    /// <returns>Null if the client has too many connections.</returns>
     public IDisposable? TakeConnection(ClientId client) => Take(_connections, client);
 
     /// <summary>Counts a watch until the result is disposed of.</summary>
-    /// <returns>Null if there are too many.</returns>
+    /// <returns>Null if the client has too many watches.</returns>
     public IDisposable? TakeWatch(ClientId client) => Take(_watches, client);
 
     private static PartitionedRateLimiter<ClientId>? Make(long limit, Func<int, RateLimiter> make) => limit == 0

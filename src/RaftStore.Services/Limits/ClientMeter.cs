@@ -22,7 +22,7 @@ internal sealed class ClientMeter(ClientLimits limits, ClientId client)
         _unread = buffer.Length;
     }
 
-    /// <summary>Notes how much of the last read was used. The next one has the rest again.</summary>
+    /// <summary>Records how much of the last read was consumed. The next read returns the remaining bytes again.</summary>
     public void Consumed(SequencePosition upTo)
     {
         _unread = _last.Slice(upTo).Length;

@@ -5,21 +5,21 @@ using RaftStore.Services.Auth;
 
 namespace RaftStore.Services.Limits;
 
-/// <summary>This node's own limit for the size of the store, <c>--quota</c> (ADR 24). A node must apply whatever the others accept. So when it is full, it
-/// makes the whole cluster read-only, until an operator ends that.</summary>
+/// <summary>This node's own limit for the size of the store, <c>--quota</c> (ADR 24). A node must apply every committed write. So a full node makes the whole
+/// cluster read-only, until an operator allows writes again.</summary>
 internal sealed class NodeQuota(NodeHost host, ServerSettings settings, ILogger<NodeQuota> log)
 {
-    /// <summary>How often to compare. What the other nodes accept in this time goes beyond the quota.</summary>
+    /// <summary>How often the store's size is checked. Writes through other nodes during this interval can exceed the quota.</summary>
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(100);
 
     private long DeadlineMs => host.Clock.NowMs + settings.RequestTimeoutMs;
 
-    /// <summary>True if the store as this node knows it, and that many more bytes, are beyond the quota.</summary>
+    /// <summary>True if the store's size on this node plus <c>moreBytes</c> exceeds the quota.</summary>
     public bool IsExceeded(int moreBytes) => settings.QuotaBytes > 0 && host.Replica?.View?.UsedBytes + moreBytes > settings.QuotaBytes;
 
     /// <summary>Checks <see cref="IsExceeded"/> again on the newest state, since keys may just have been deleted, and makes a full store read-only.</summary>
-    /// <returns>True if this node must refuse the bytes. False if they may fit, or if the store is read-only: then the state machine decides, which knows
-    /// the branch that a transaction takes, and whether a write is a repetition.</returns>
+    /// <returns>True if this node must refuse the bytes. False if they may fit or the store is read-only. The state machine then decides, because it knows
+    /// which branch a transaction takes and whether a write is a retry.</returns>
     public async Task<bool> EnforceAsync(int moreBytes)
     {
         Replica replica = host.StartedReplica;
@@ -29,7 +29,7 @@ internal sealed class NodeQuota(NodeHost host, ServerSettings settings, ILogger<
             return false;
         }
 
-        // One value that is far too long must not stop all writes.
+        // A single oversized value must not make the whole cluster read-only.
         if (!new QuotaUse(view.UsedBytes, settings.QuotaBytes, IsReadOnly: false).IsNearlyFull)
         {
             return true;

@@ -15,9 +15,9 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
     private const int OthersPollMs = 250;
 
     /// <summary>Takes a lock.</summary>
-    /// <param name="request">What to take; this method decides about ticket and waiting.</param>
+    /// <param name="request">The lock request. This method sets its <c>Ticket</c> and <c>Waits</c>.</param>
     /// <param name="waitMs">How long to wait for the lock.</param>
-    /// <param name="caller">Cancelled when the caller has gone: then it leaves the queue.</param>
+    /// <param name="caller">Cancelled when the caller disconnects. The claim then leaves the queue.</param>
     /// <returns>The claim that holds the lock, or why there is none.</returns>
     public async ValueTask<(LockClaim? Claim, Problem? Problem)> AcquireAsync(
         ServiceCall call, AcquireLockCommand request, long waitMs, CancellationToken caller)
@@ -27,7 +27,7 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
         bool isOnce = call.Guard?.OnceKey is not null;
         if (isOnce)
         {
-            // What this records decides for every repetition. The claim may be over by then.
+            // Every retry with this idempotency key gets the result of this first write, even if the claim has ended by then.
             ChangeOutcome first = await store.WriteAsync(call, request with { Waits = waitMs > 0 });
             if (first.Problem is { } used)
             {
@@ -55,7 +55,7 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
 
             LockClaim claim = new(request.Name, request.Owner, asked.Result.Lease!.Value.Id, request.Ticket, asked.Result.Version);
 
-            // The fence was for joining the queue.
+            // The guard's fencing token applies only to joining the queue.
             call = call with { Guard = null };
             if (claim.Token > 0)
             {
@@ -75,12 +75,12 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
                 return token > 0 ? (claim with { Token = token }, null) : await LeaveAsync(call, claim, end.Token);
             }
 
-            // If the claim was lost, because it could not be renewed in time, or another request of the same owner has left, this joins the queue again.
+            // Loop to rejoin the queue if the claim was lost: its lease was not renewed in time, or another request of the same owner left the queue.
         }
     }
 
     /// <summary>Releases a lock.</summary>
-    /// <returns>Why not, or null.</returns>
+    /// <returns>Null on success; otherwise the error.</returns>
     public async ValueTask<Problem?> ReleaseAsync(ServiceCall call, string name, long token)
     {
         ChangeOutcome released = await store.WriteAsync(call, new ReleaseLockCommand(name, token));
@@ -121,17 +121,17 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
     }
 
     /// <summary>Waits until a claim holds its lock, and renews its lease meanwhile.</summary>
-    /// <returns>The token; 0 if the time is over or the caller has gone; null to ask again, because the claim is lost or must be confirmed.</returns>
+    /// <returns>The token; 0 on timeout or cancellation; null to repeat the request, because the claim is lost or must be confirmed.</returns>
     private async Task<long?> WaitAsync(ServiceCall call, LockClaim claim, long ttlMs, long endMs, CancellationToken end)
     {
         for (long renewMs = host.Clock.NowMs + (ttlMs / 3); !end.IsCancellationRequested && host.Clock.NowMs < endMs;)
         {
-            // This node may not have applied the claim yet; then it is not there.
+            // The claim is missing from the view if this node has not applied it yet.
             LocksView? locks = host.StartedReplica.View?.Table<LocksView>();
             long token = locks?.Find(claim.Name, claim.Lease)?.Token ?? 0;
             if (token > 0 || host.Clock.NowMs >= renewMs)
             {
-                // This node may be behind, and the claim over. Only the log knows. And a new holder needs its whole time to live.
+                // Renew through the log: this node may be behind and the claim may have ended. A new holder also needs its full time to live.
                 ChangeOutcome renewed = await leases.RenewAsync(call with { Caller = Caller.Cluster }, claim.Lease);
 
                 // A lease that has keys outlives its claim.
@@ -143,7 +143,7 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
 
                 if (renewed.Problem is null && token > 0)
                 {
-                    // If others may ask for the same claim, ask once more, as the last of them. Otherwise one of them would give it back when it leaves.
+                    // Requests with the same owner share a claim. Repeat the request to become its latest requester, or another could release it on leaving.
                     return claim.Owner.Length > 0 ? null : token;
                 }
 

@@ -5,10 +5,10 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Members;
 
-/// <summary>The error responses for a change of members, or a transfer, that was not carried out.</summary>
+/// <summary>The error responses for a membership change or leadership transfer that was not carried out.</summary>
 internal static class MemberProblems
 {
-    /// <summary>Null if the change is done.</summary>
+    /// <summary>The error for a membership change; null if the change succeeded.</summary>
     public static Problem? Of(AdminOutcome outcome, Configuration members)
     {
         string who = members.Find(outcome.Member) is { } member ? $"{member.Name} (id {member.Id})" : $"the member with the id {outcome.Member}";
@@ -46,7 +46,7 @@ internal static class MemberProblems
         };
     }
 
-    /// <summary>Null if the repair is done or still running.</summary>
+    /// <summary>The error for a repair; null if the repair is done or still running.</summary>
     public static Problem? OfRepair(AdminOutcome outcome, Configuration members)
     {
         string who = members.Find(outcome.Member)?.Name ?? $"the member with the id {outcome.Member}";

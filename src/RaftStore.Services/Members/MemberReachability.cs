@@ -11,7 +11,7 @@ namespace RaftStore.Services.Members;
 /// or another node would be dialled forever.</summary>
 internal sealed class MemberReachability(NodeHost host)
 {
-    /// <summary>Timeout for the whole check, in milliseconds; the request that needs it has a few seconds.</summary>
+    /// <summary>Timeout for the whole check, in milliseconds. It must fit into the request's timeout of a few seconds.</summary>
     private const int TimeoutMs = 2000;
 
     /// <summary>Checks a new member: it must respond, and must have no data yet.</summary>
@@ -24,8 +24,8 @@ internal sealed class MemberReachability(NodeHost host)
             : null;
     }
 
-    /// <summary>Checks a member that is to replace <paramref name="replaced"/>, which must be dead. The new one may be started later, because the cluster
-    /// refuses it while the old member has its name. If something responds already, it must be the new member.</summary>
+    /// <summary>Checks a member that is to replace <paramref name="replaced"/>, which must be dead. The new node may be started later, because the cluster
+    /// refuses it while the old member has its name. If a node already responds, it must be the new member.</summary>
     public async ValueTask<Problem?> CheckReplacementAsync(NewMember added, NodeId replaced)
     {
         Configuration members = host.StartedReplica.Status.Configuration;
@@ -48,7 +48,7 @@ internal sealed class MemberReachability(NodeHost host)
         return probe.Node is null || IsMember(probe.Node, member) ? null : Refusal(Describe(probe.Node), peer);
     }
 
-    /// <summary>Why that node cannot join, as the end of a sentence; null if it can.</summary>
+    /// <summary>Why the probed node cannot join, worded as the end of a sentence; null if it can join.</summary>
     public static string? EvaluateNew(PeerInfo found, string name, ulong instance, ClusterId cluster) => found switch
     {
         _ when found.Name != name => Describe(found),
@@ -69,7 +69,7 @@ internal sealed class MemberReachability(NodeHost host)
             + "that member.")
         : null;
 
-    /// <summary>With fewer than three voters, the others could not agree on the replacement once this one is stopped.</summary>
+    /// <summary>The error for replacing a live member. With fewer than three voters, stopping that member would leave no quorum for the change.</summary>
     private static Problem Alive(string name, Configuration members) => new(ProblemType.MemberConflict, members.Voters.Length > 2
         ? $"{name} is alive: stop it first. ?force=true replaces it anyway."
         : $"{name} is alive, and the new member needs its data. Leave it running, and use ?force=true with another address.");
@@ -86,7 +86,7 @@ internal sealed class MemberReachability(NodeHost host)
         ? $"{found.Name} (id {found.Id} of cluster {found.Cluster}) answers"
         : $"{found.Name} answers";
 
-    /// <summary>True for an initial member whose <c>--cluster</c> names one of this cluster's members. It joins once it is added.</summary>
+    /// <summary>True for an initial member whose <c>--cluster</c> names one of this cluster's members. Such a node joins once it is added.</summary>
     private bool WaitsForThisCluster(PeerInfo found, NewMember added) => found is { Stage: NodeStage.Forming, InitialMembers: { } founders }
         && found.Name == added.Name && founders.Voters.Any(founder => founder.Name != found.Name
             && host.StartedReplica.Status.Configuration.FindByName(founder.Name)?.PeerAddress == founder.PeerAddress);

@@ -11,21 +11,21 @@ namespace RaftStore.Services.Members;
 /// <summary>A member to add.</summary>
 /// <param name="Peer">Its peer address: host:port.</param>
 /// <param name="Client">Its client URL; null or empty if unknown.</param>
-/// <param name="AutoPromote">True to give it a vote as soon as it keeps up.</param>
-/// <param name="Instance">The data directory that asks to join; 0 if an operator asks.</param>
+/// <param name="AutoPromote">True to promote the learner to a voter once it has caught up.</param>
+/// <param name="Instance">The number of the joining node's data directory; 0 if an operator adds the member.</param>
 internal sealed record NewMember(string Name, string Peer, string? Client, bool AutoPromote, ulong Instance);
 
 /// <summary>The result of a change of members.</summary>
 /// <param name="Outcome">The leader's response.</param>
 /// <param name="Members">The members after the change.</param>
-/// <param name="Problem">Why it was not done, or may not have been; null if it is done.</param>
+/// <param name="Problem">Why the change failed or has an unknown outcome; null on success.</param>
 internal readonly record struct MemberOutcome(AdminOutcome Outcome, Configuration Members, Problem? Problem);
 
 /// <summary>Changes the cluster's members, for every API: add, move, remove, promote, repair, transfer leadership. Needs a node of a formed
 /// cluster.</summary>
 internal sealed class MemberService(NodeHost host, Permissions permissions, ServerSettings settings)
 {
-    /// <summary>How long a response waits for a repair, before it reports progress instead: well below a client's timeout.</summary>
+    /// <summary>How long a request waits for a repair before it returns the progress instead. This is well below a client's timeout.</summary>
     private const int RepairWaitMs = 2000;
 
     private readonly MemberReachability _reachability = new(host);
@@ -34,8 +34,8 @@ internal sealed class MemberService(NodeHost host, Permissions permissions, Serv
 
     private Configuration Members => Replica.Status.Configuration;
 
-    /// <summary>Finds a member by id or name. A replacement shares its name with the old member until it takes over: by name, a request to replace
-    /// finds the voter, and any other request the learner. Ids reach both.</summary>
+    /// <summary>Finds a member by id or name. A replacement shares its name with the old member until it takes over. That name means the voter in a replace
+    /// request, and the learner in any other request. An id can select either.</summary>
     /// <returns>Null, or the error if there is no such member.</returns>
     public Problem? Find(string text, out NodeId id, bool meansVoter = false)
     {
@@ -48,12 +48,12 @@ internal sealed class MemberService(NodeHost host, Permissions permissions, Serv
         return id.IsNone ? new Problem(ProblemType.MemberNotFound, $"The cluster has no member with the id or name {text}: GET /v1/cluster lists them.") : null;
     }
 
-    /// <summary>Whether a member was added by its peer address alone. That is its name until it starts.</summary>
+    /// <summary>True if a member was added by its peer address alone. The address serves as its name until the member starts.</summary>
     public static bool IsNameless(Member member) => member.Name == member.PeerAddress;
 
     /// <summary>Adds a member as a learner.</summary>
     /// <param name="replaces">The voter to replace, or none.</param>
-    /// <param name="force">True to add it even if it does not respond, or another node does.</param>
+    /// <param name="force">True to add the member even if it does not respond, or a different node responds at its address.</param>
     public ValueTask<MemberOutcome> AddAsync(ServiceCall call, NewMember added, NodeId replaces, bool force)
     {
         Configuration members = Members;
@@ -70,23 +70,23 @@ internal sealed class MemberService(NodeHost host, Permissions permissions, Serv
             force ? null : () => replaces.IsNone ? _reachability.CheckNewAsync(added) : _reachability.CheckReplacementAsync(added, replaces));
     }
 
-    /// <summary>Changes a member's addresses. Null keeps one as it is.</summary>
-    /// <param name="force">True to do so even if another node responds there.</param>
+    /// <summary>Changes a member's addresses. A null address stays unchanged.</summary>
+    /// <param name="force">True to change the address even if a different node responds there.</param>
     public ValueTask<MemberOutcome> MoveAsync(ServiceCall call, NodeId id, string? peer, string? client, bool force)
         => ChangeAsync(call, new UpdateMember(id, peer, client, Instance: null), force || peer is null ? null : () => _reachability.CheckMovedAsync(id, peer));
 
     /// <summary>Removes a member.</summary>
-    /// <param name="force">True to do so even if too few of the remaining voters respond.</param>
+    /// <param name="force">True to remove the member even if too few of the remaining voters respond.</param>
     public ValueTask<MemberOutcome> RemoveAsync(ServiceCall call, NodeId id, bool force) => ChangeAsync(call, new RemoveMember(id, force));
 
-    /// <summary>Gives a learner a vote.</summary>
+    /// <summary>Promotes a learner to a voter.</summary>
     public ValueTask<MemberOutcome> PromoteAsync(ServiceCall call, NodeId id) => ChangeAsync(call, new PromoteLearner(id));
 
     /// <summary>Repairs a quarantined member's state. A repair that outlasts the response continues in the background.</summary>
-    /// <param name="trusts">True to declare its own state correct, unless a majority disagrees.</param>
+    /// <param name="trusts">True to declare the member's own state correct, unless a majority disagrees.</param>
     public async ValueTask<MemberOutcome> RepairAsync(ServiceCall call, NodeId id, bool trusts)
     {
-        // A member that needs a repair cannot confirm that its rules are the newest.
+        // Check the local auth rules, because a quarantined member cannot confirm that its rules are the newest.
         if (permissions.Check(call) is { } forbidden)
         {
             return new MemberOutcome(default, Members, forbidden);
@@ -98,7 +98,7 @@ internal sealed class MemberService(NodeHost host, Permissions permissions, Serv
     }
 
     /// <summary>Transfers leadership.</summary>
-    /// <param name="to">The new leader; none picks the best one.</param>
+    /// <param name="to">The new leader; none to pick the best candidate.</param>
     public async ValueTask<MemberOutcome> TransferAsync(ServiceCall call, NodeId to)
     {
         if (await permissions.CheckNewestAsync(call, DeadlineOf(call)) is { } forbidden)
@@ -128,7 +128,7 @@ internal sealed class MemberService(NodeHost host, Permissions permissions, Serv
     private long DeadlineOf(in ServiceCall call) => Math.Min(call.DeadlineMs, host.Clock.NowMs + settings.RequestTimeoutMs);
 
     /// <summary>Changes the members.</summary>
-    /// <param name="check">Checks the change first; null to make it without a check.</param>
+    /// <param name="check">Validates the change first; null to skip validation.</param>
     private async ValueTask<MemberOutcome> ChangeAsync(ServiceCall call, MembershipChange change, Func<ValueTask<Problem?>>? check = null)
     {
         if ((await permissions.CheckNewestAsync(call, DeadlineOf(call)) ?? (check is null ? null : await check())) is { } refused)

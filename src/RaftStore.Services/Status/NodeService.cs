@@ -12,7 +12,7 @@ namespace RaftStore.Services.Status;
 /// <summary>What the APIs may know about this node: its identity, its status and its lifecycle. Thread-safe.</summary>
 internal sealed class NodeService(NodeHost host, ServerSettings settings)
 {
-    /// <summary>How long a node that has a leader may take to catch up, in milliseconds. After that, an error serves its clients better.</summary>
+    /// <summary>How long a node that has a leader may take to catch up, in milliseconds. After that, clients get errors instead of waiting.</summary>
     private const int CatchUpTimeoutMs = 30_000;
 
     private const int PollIntervalMs = 10;

@@ -3,18 +3,18 @@ using RaftStore.Node.Watches;
 
 namespace RaftStore.Services.Watches;
 
-/// <summary>The watches with one query. It keeps a message until all of them have read it, so that each change is looked up and encoded once, however many
-/// watches report it. A watch that falls too far behind reads history. Thread-safe.</summary>
-/// <param name="after">The group has every later message.</param>
+/// <summary>All watches that share one query. The group keeps a message until every watch has read it, so that each change is looked up and encoded once,
+/// however many watches report it. A watch that falls too far behind reads history. Thread-safe.</summary>
+/// <param name="after">The group has every message after this revision.</param>
 internal sealed class WatchGroup(WatchQuery query, long after)
 {
-    /// <summary>This many bytes of messages are always kept for a watch that is behind, and at least one message. The hub decides about more.</summary>
+    /// <summary>The bytes of messages that are always kept for a slow watch (at least one message). The hub decides whether more are kept.</summary>
     private const long GuaranteedBytes = 64 << 10;
 
     /// <summary>About how many bytes of messages a watch takes at a time.</summary>
     private const long ReadBytes = 1 << 20;
 
-    /// <summary>The watches that have read every message. It is also the lock for all fields, because an idle watch must be small.</summary>
+    /// <summary>The watches that have read every message. This list is also the lock for all fields, to keep an idle watch small.</summary>
     private readonly LinkedList<WatchStream> _caughtUp = [];
 
     private List<WatchMessage>? _unread;
@@ -24,10 +24,10 @@ internal sealed class WatchGroup(WatchQuery query, long after)
     /// <summary>The key range and filters that the group's watches share.</summary>
     public WatchQuery Query => query;
 
-    /// <summary>How many watches are in it.</summary>
+    /// <summary>The number of watches in the group.</summary>
     public int Members { get; private set; }
 
-    /// <summary>The unread bytes that <see cref="Trim"/> would take away, at least.</summary>
+    /// <summary>A lower bound on the unread bytes that <see cref="Trim"/> would discard.</summary>
     public long ExcessBytes => Math.Max(0, Volatile.Read(ref _unreadBytes) - GuaranteedBytes);
 
     /// <summary>Counts a new watch.</summary>
@@ -61,7 +61,7 @@ internal sealed class WatchGroup(WatchQuery query, long after)
         }
     }
 
-    /// <summary>Forgets the oldest messages, down to what is guaranteed. Watches that have not read them continue from history.</summary>
+    /// <summary>Discards the oldest messages, down to the guaranteed size. Watches that have not read them continue from history.</summary>
     public void Trim()
     {
         lock (_caughtUp)
@@ -77,7 +77,7 @@ internal sealed class WatchGroup(WatchQuery query, long after)
         }
     }
 
-    /// <summary>Wakes the watches without a message, so that they look at the node's condition.</summary>
+    /// <summary>Wakes the watches without a message, so that they check whether the node is stalled.</summary>
     public void Wake()
     {
         lock (_caughtUp)
@@ -86,7 +86,7 @@ internal sealed class WatchGroup(WatchQuery query, long after)
         }
     }
 
-    /// <summary>Forgets all messages, because some may be missing from now on.</summary>
+    /// <summary>Discards all messages, because the sequence of messages may have a gap.</summary>
     /// <param name="revision">The group has every message after this revision.</param>
     /// <param name="quietUpTo">A watch that has read every message has missed nothing up to this revision.</param>
     public void Restart(long revision, long quietUpTo = 0)
@@ -99,8 +99,8 @@ internal sealed class WatchGroup(WatchQuery query, long after)
     }
 
     /// <summary>Finds the messages after a watch's revision.</summary>
-    /// <param name="hasAll">True if no later message is left. Then the next one will wake that watch.</param>
-    /// <returns>False if some of them are forgotten.</returns>
+    /// <param name="hasAll">True if no later message is left. The next published message then wakes the watch.</param>
+    /// <returns>False if some of the messages were already discarded.</returns>
     public bool TryRead(LinkedListNode<WatchStream> member, List<WatchMessage> into, out bool hasAll)
     {
         lock (_caughtUp)
@@ -129,7 +129,7 @@ internal sealed class WatchGroup(WatchQuery query, long after)
         }
     }
 
-    /// <summary>True if there is certainly no message after one revision, up to another.</summary>
+    /// <summary>True if the group is certain to have no message after revision <c>after</c> up to revision <c>upTo</c>.</summary>
     public bool HasNone(long after, long upTo)
     {
         lock (_caughtUp)

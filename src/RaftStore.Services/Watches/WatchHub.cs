@@ -21,23 +21,23 @@ internal enum WatchStall
 /// <param name="maxStalenessMs">Watches stall once the node's state may be older than this.</param>
 internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
 {
-    /// <summary>How often it checks the node's condition, and whether there are still any watches, in milliseconds.</summary>
+    /// <summary>How often the hub checks the node's condition, and whether there are still any watches, in milliseconds.</summary>
     private const int CheckMs = 500;
 
-    /// <summary>How long it waits before a retry if the node has no state to read, in milliseconds.</summary>
+    /// <summary>The wait before a retry if the node has no state to read, in milliseconds.</summary>
     public const int RetryMs = 100;
 
-    /// <summary>For every this many watches that it has notified, the hub batches changes for one millisecond. To wake a watch and send to it
-    /// takes about 20 µs, and further changes cost little more. So even a thousand watches of busy keys take only a tenth of a processor.</summary>
+    /// <summary>The hub batches changes for one millisecond per this many notified watches. Waking a watch and sending to it takes about 20 µs, and further
+    /// changes cost little more. So even a thousand watches on busy keys use only a tenth of a processor.</summary>
     private const int WatchesPerMs = 5;
 
-    /// <summary>How long it gathers changes at most, in milliseconds.</summary>
+    /// <summary>The longest time for which the hub batches changes, in milliseconds.</summary>
     private const int MaxGatherMs = 250;
 
     /// <summary>With at most this many watches, a single revision is dispatched on the event loop. That saves two thread switches.</summary>
     private const int MaxInlineWatches = 64;
 
-    /// <summary>The most changes of a revision that is dispatched on the event loop.</summary>
+    /// <summary>A revision with more changes than this is not dispatched on the event loop.</summary>
     private const int MaxInlineChanges = 8;
 
     /// <summary>Guards the index and the lists below, and the joining and leaving of watches.</summary>
@@ -45,18 +45,18 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     private readonly WatchIndex _index = new();
     private readonly List<WatchGroup> _found = [];
 
-    /// <summary>The messages of the current revision; null for one that was too large.</summary>
+    /// <summary>Each group's message for the current revision; null if the message was too large.</summary>
     private readonly Dictionary<WatchGroup, WatchMessage?> _open = [];
     private readonly HashSet<WatchGroup> _told = [];
 
     /// <summary>The groups with more unread messages than they are guaranteed, in the order in which they fell behind.</summary>
     private readonly OrderedDictionary<WatchGroup, bool> _backlogged = [];
 
-    /// <summary>How much unread data those groups may have together, in bytes. So a burst of large values does not send a watch to history, which may be
+    /// <summary>The total unread bytes that backlogged groups may hold. It keeps a burst of large values from forcing a watch to read history, which may be
     /// compacted.</summary>
     private readonly long _maxBacklogBytes = host.Budget.WatchBacklogBytes;
 
-    /// <summary>An upper bound of those groups' unread bytes.</summary>
+    /// <summary>An upper bound on the unread bytes of all backlogged groups.</summary>
     private long _backlogBytes;
     private long _openRevision;
     private long _openBytes;
@@ -71,7 +71,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     private volatile WatchStall _stall;
     private volatile int _stalls;
 
-    /// <summary>The node's condition at the last two checks. One is not enough: a node that has just found its leader needs a moment.</summary>
+    /// <summary>The stall that the last two checks both found. One check is not enough: a node that has just found its leader needs time to catch up.</summary>
     public WatchStall Stall => _stall;
 
     /// <summary>How many checks have found a stall.</summary>
@@ -93,9 +93,9 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     }
 
     /// <summary>Adds a watch.</summary>
-    /// <param name="query">What it reports.</param>
+    /// <param name="query">The keys and filters of the watch.</param>
     /// <param name="view">The node's latest state.</param>
-    /// <returns>Its group, which has every change after the present revision.</returns>
+    /// <returns>The watch's group, which has every change after the present revision.</returns>
     public WatchGroup Join(WatchQuery query, KvView view)
     {
         lock (_gate)
@@ -211,8 +211,8 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     {
         if (_seen + 1 < reader.FirstChange)
         {
-            // This node has loaded a snapshot, and the history before that is gone.
-            // The groups first: a watch that reads in between must not take the gap for silence.
+            // This node has loaded a snapshot, and the history before the snapshot is gone. Restart the groups before advancing _seen, so that a watch that
+            // reads in between does not mistake the gap for a period without changes.
             _index.ForEach(group => group.Restart(reader.FirstChange - 1));
             Volatile.Write(ref _seen, reader.FirstChange - 1);
         }
@@ -225,7 +225,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
         }
     }
 
-    /// <summary>Adds the next change to the messages of its groups. It is copied at most twice: with and without what it replaced.</summary>
+    /// <summary>Adds a change to the messages of the matching groups. The change is copied at most twice: with and without the previous value.</summary>
     private bool Add(in KvChangeSpan change)
     {
         if (change.Item.ModRevision != _openRevision)
@@ -264,7 +264,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
         return true;
     }
 
-    /// <summary>Keeps the smallest messages of the current revision, up to half of its limit. The other groups must try history.</summary>
+    /// <summary>Keeps the current revision's smallest messages, up to half the memory limit. Groups whose message is dropped must read history.</summary>
     private void DropLargestMessages()
     {
         _openBytes = 0;

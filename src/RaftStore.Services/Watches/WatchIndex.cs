@@ -2,9 +2,9 @@ using RaftStore.Node.Watches;
 
 namespace RaftStore.Services.Watches;
 
-/// <summary>Finds the groups that a change concerns, in O(log n) for each that it finds. Not thread-safe.</summary>
-/// <remarks>An interval tree: groups are ordered by the start of their keys, and each node knows the furthest end below it. Random priorities keep it
-/// balanced (a treap), whatever clients ask for.</remarks>
+/// <summary>Finds the groups that watch a changed key, in O(log n) per group found. Not thread-safe.</summary>
+/// <remarks>An interval tree: groups are ordered by the start of their keys, and each node knows the furthest end below it. Random priorities keep it balanced
+/// (a treap), whatever clients ask for.</remarks>
 internal sealed class WatchIndex
 {
     private Node? _root;
@@ -31,14 +31,13 @@ internal sealed class WatchIndex
         _root = Join(Join(before, new Node(group)), after);
     }
 
-    /// <summary>Removes a group.</summary>
     public void Remove(WatchGroup group)
     {
         (Node? before, Node? after) = Split(_root, group.Query);
         _root = Join(before, after);
     }
 
-    /// <summary>Finds the groups whose keys include this one.</summary>
+    /// <summary>Finds the groups whose key range includes the key.</summary>
     public void Find(ReadOnlySpan<byte> key, List<WatchGroup> into) => Find(_root, key, into);
 
     /// <summary>Calls an action for every group.</summary>
@@ -70,7 +69,7 @@ internal sealed class WatchIndex
         }
     }
 
-    /// <summary>Divides a tree at a query. A group with that very query is in neither part.</summary>
+    /// <summary>Splits a tree at a query. A group with exactly that query is in neither part.</summary>
     private static (Node? Before, Node? After) Split(Node? node, WatchQuery query)
     {
         int order = node is null ? 0 : WatchQuery.Compare(query, node.Query);
@@ -102,10 +101,10 @@ internal sealed class WatchIndex
 
         public Node? Right { get; private set; }
 
-        /// <summary>False if all keys of this subtree's groups are before that one.</summary>
+        /// <summary>False if every key range in this subtree ends before the key.</summary>
         public bool Reaches(ReadOnlySpan<byte> key) => _furthest.Keys.End is not { } end || key.SequenceCompareTo(end.Span) < 0;
 
-        /// <summary>Replaces its children, and returns itself.</summary>
+        /// <summary>Replaces this node's children, and returns this node.</summary>
         public Node Adopt(Node? left, Node? right)
         {
             (Left, Right, _furthest) = (left, right, Further(Further(Query, left), right));

@@ -9,7 +9,7 @@ namespace RaftStore.Services.Watches;
 /// <summary>One watch, for any API: every change of its keys, once and in order. One caller at a time; dispose of it at the end.</summary>
 internal sealed class WatchStream : IDisposable
 {
-    /// <summary>How often a watch that begins at a future revision looks whether a bump has skipped it.</summary>
+    /// <summary>How often a watch that starts at a future revision checks whether a revision bump has skipped its start revision.</summary>
     private const int FutureCheckIntervalMs = 1000;
 
     private readonly NodeHost _host;
@@ -28,7 +28,7 @@ internal sealed class WatchStream : IDisposable
     private long _quietUpTo;
     private bool _isCancelled;
 
-    // For the messages from history that the caller has, or is about to get.
+    // The memory permit for the messages from history that the caller holds or is about to get.
     private MemoryLimiter.Permit? _permit;
 
     /// <summary>Begins a watch.</summary>
@@ -62,23 +62,23 @@ internal sealed class WatchStream : IDisposable
     /// <summary>How much memory the messages of one read from history may take, in bytes, unless one revision needs more.</summary>
     public long PieceBytes { get; set; } = WatchHistory.PieceBytes;
 
-    /// <summary>Watches with the same owner share their part of the memory budget; null for one of its own.</summary>
+    /// <summary>Watches with the same owner share one part of the memory budget. If null, this watch is its own owner.</summary>
     public object? MemoryOwner { get; set; }
 
-    /// <summary>If history no longer has what comes next, or that does not fit into the memory budget: the first revision from which another watch
-    /// can begin. Otherwise 0.</summary>
+    /// <summary>The first revision at which a new watch can start, if the next changes are compacted or do not fit into the memory budget. Otherwise
+    /// 0.</summary>
     public long ResumeAt { get; private set; }
 
-    /// <summary>False if it keeps waiting on a node without a leader, as etcd's watches do.</summary>
+    /// <summary>False if the watch keeps waiting on a node without a leader, as etcd's watches do.</summary>
     public bool NeedsLeader { get; set; } = true;
 
     /// <summary>True if this node no longer gets the cluster's changes. The caller must end the stream, so that its client moves to another node.</summary>
-    /// <remarks>It waits for the hub's next check, so that a client with one endpoint does not reconnect in a busy loop.</remarks>
+    /// <remarks>This becomes true only after the hub's next check, so that a client with one endpoint does not reconnect in a busy loop.</remarks>
     public bool IsStalled => _hub.Stalls != _stallsAtStart && (_hub.Stall == WatchStall.Behind || (_hub.Stall == WatchStall.NoLeader && NeedsLeader));
 
     /// <summary>Waits for changes.</summary>
-    /// <param name="into">Receives the messages. It gets none if the timeout passed without a change, or if the watch has ended (<see cref="ResumeAt"/>,
-    /// <see cref="IsStalled"/>).</param>
+    /// <param name="into">Receives the messages. The list stays empty if the timeout passed without a change, or if the watch has ended
+    /// (<see cref="ResumeAt"/>, <see cref="IsStalled"/>).</param>
     /// <param name="timeout">How long to wait.</param>
     /// <exception cref="AccessDeniedException">The caller may no longer read these keys.</exception>
     public async ValueTask ReadAsync(List<WatchMessage> into, TimeSpan timeout, CancellationToken cancellationToken)
@@ -111,13 +111,13 @@ internal sealed class WatchStream : IDisposable
                 using CancellationTokenRegistration cancelling = cancellationToken.UnsafeRegister(Signal, this);
                 await Volatile.Read(ref _woken).Task;
 
-                // Before the next read: whatever happens after that read finds the new signal.
+                // Replace the signal before the next read, so that any event after that read completes the new signal.
                 Interlocked.Exchange(ref _woken, NewSignal());
             }
         }
     }
 
-    /// <summary>Called by its group when there is something to read.</summary>
+    /// <summary>Called by the watch's group when there is something to read.</summary>
     /// <param name="quietUpTo">The watch has missed nothing up to this revision.</param>
     public void Wake(long quietUpTo)
     {
@@ -125,15 +125,15 @@ internal sealed class WatchStream : IDisposable
         Signal(this);
     }
 
-    /// <summary>Cancels this wait and every later one. Thread-safe. It saves a caller with two tokens the memory for linking them.</summary>
+    /// <summary>Cancels the current wait and all later waits, so a caller with two cancellation tokens need not link them. Thread-safe.</summary>
     public void Cancel()
     {
         Interlocked.Exchange(ref _isCancelled, true);
         Signal(this);
     }
 
-    /// <summary>True if the caller has handled everything that there is to report up to this revision. It has handled what <see cref="ReadAsync"/> returned
-    /// when it calls that again. Thread-safe.</summary>
+    /// <summary>True if the caller has handled every change up to this revision. Messages from <see cref="ReadAsync"/> count as handled once the caller calls
+    /// that method again. Thread-safe.</summary>
     public bool IsHandled(long upTo)
     {
         long handled = Volatile.Read(ref _handled);
@@ -149,22 +149,22 @@ internal sealed class WatchStream : IDisposable
         _watchPermit.Dispose();
     }
 
-    /// <summary>An entry makes at most one revision, so only a bump raises this.</summary>
+    /// <summary>How far the revision is ahead of the applied index. An entry creates at most one revision, so only a revision bump raises this.</summary>
     private static long RevisionLead(KvView view) => view.Revision - view.AppliedIndex;
 
     private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     private static void Signal(object? watch) => Volatile.Read(ref ((WatchStream)watch!)._woken).TrySetResult();
 
-    /// <summary>Reads what there is.</summary>
-    /// <param name="retryMs">If there is nothing: how long to wait at most before the next read.</param>
-    /// <param name="neededBytes">If it must read history: the permit to wait for first. Otherwise 0.</param>
+    /// <summary>Reads the available messages without waiting.</summary>
+    /// <param name="retryMs">The longest wait before the next read, if there are no messages.</param>
+    /// <param name="neededBytes">The size of the permit to wait for if the watch must read history; otherwise 0.</param>
     /// <returns>False if there is nothing new.</returns>
     private bool TryRead(List<WatchMessage> into, out int retryMs, out long neededBytes)
     {
         neededBytes = 0;
 
-        // In this order: what is published in between is found now, or wakes this watch.
+        // Read Seen before the group: a message that is published in between is then either found now or wakes this watch.
         retryMs = _isInFuture ? FutureCheckIntervalMs : int.MaxValue;
         long seen = _hub.Seen;
         bool isInGroup = _group.TryRead(_member, into, out bool hasAll);
@@ -173,7 +173,7 @@ internal sealed class WatchStream : IDisposable
             _isInFuture = false;
             if (RevisionLead(latest) > _revisionLeadAtStart && Revision < latest.WatchableRevision - 1)
             {
-                // Its revision was one of another store, whose data is being imported.
+                // The watch's start revision came from another store, whose data is being imported.
                 into.Clear();
                 ResumeAt = latest.WatchableRevision;
                 return true;
@@ -188,7 +188,7 @@ internal sealed class WatchStream : IDisposable
             return into.Count > 0;
         }
 
-        // After a long silence, history may no longer reach back to the last read. It does not have to.
+        // Skip the revisions that had no changes for this watch, because history may no longer reach back to the last read.
         Revision = Math.Max(Revision, Volatile.Read(ref _quietUpTo));
         Replica replica = _host.StartedReplica;
         using KvReader? reader = replica.OpenReader();
@@ -227,7 +227,7 @@ internal sealed class WatchStream : IDisposable
         }
         catch (RevisionCompactedException)
         {
-            // The next read finds out what is left.
+            // The next read finds out which revisions survived the compaction.
             into.Clear();
             neededBytes = 0;
         }
