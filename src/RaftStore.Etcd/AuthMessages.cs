@@ -3,7 +3,7 @@ using ProtoBuf;
 
 namespace RaftStore.Etcd;
 
-// From etcd's rpc.proto and auth.proto: its clients fix every field number and every name.
+// From etcd's rpc.proto and auth.proto. etcd's clients depend on every field number and every name.
 
 [ProtoContract]
 public sealed record AuthenticateRequest
@@ -41,7 +41,7 @@ public sealed record AuthNameRequest
     [ProtoMember(2)] public string? Password { get; init; }
     [ProtoMember(3)] public UserAddOptions? Options { get; init; }
 
-    /// <summary>In place of the password: its bcrypt hash, in base64.</summary>
+    /// <summary>The password's bcrypt hash in base64, sent instead of the password.</summary>
     [ProtoMember(4)][JsonPropertyName("hashedPassword")] public string? HashedPassword { get; init; }
 }
 

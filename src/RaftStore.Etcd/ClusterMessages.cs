@@ -3,7 +3,7 @@ using ProtoBuf;
 
 namespace RaftStore.Etcd;
 
-// From etcd's rpc.proto: its clients fix every field number and every name.
+// From etcd's rpc.proto. etcd's clients depend on every field number and every name.
 
 [ProtoContract]
 public sealed record Member

@@ -26,7 +26,7 @@ internal static class EtcdJson
 
     /// <summary>Reads one message after another. Names may be like <c>range_end</c> or <c>rangeEnd</c>. Unknown fields and null are ignored.</summary>
     /// <param name="json">UTF-8.</param>
-    /// <param name="maxCount">What follows this many messages is ignored.</param>
+    /// <param name="maxCount">Input after this many messages is ignored.</param>
     /// <exception cref="JsonException">A message is malformed.</exception>
     public static List<T> Read<T>(ReadOnlySpan<byte> json, int maxCount = 1)
     {
@@ -62,7 +62,7 @@ internal static class EtcdJson
 
     private static JsonTypeInfo<T> TypeOf<T>() => (JsonTypeInfo<T>)Options.GetTypeInfo(typeof(T));
 
-    /// <summary>Copies a value with the names of <c>rpc.proto</c>, and without the fields to ignore. The serializer knows only one name for each.</summary>
+    /// <summary>Copies JSON, renaming fields as in <c>rpc.proto</c> and omitting ignored fields. The serializer accepts only one name per field.</summary>
     private static void Normalize(JsonElement value, JsonTypeInfo type, Utf8JsonWriter target)
     {
         if (value.ValueKind == JsonValueKind.Object && type.Kind == JsonTypeInfoKind.Object)

@@ -81,7 +81,7 @@ internal static class EtcdMethods
         => Of<TRequest, TResponse>(MethodType.Unary, service, name);
 
     /// <summary>Describes a gRPC method.</summary>
-    /// <param name="service">With its package, unless that is <c>etcdserverpb</c>.</param>
+    /// <param name="service">The service name, prefixed with its package unless the package is <c>etcdserverpb</c>.</param>
     private static Method<TRequest, TResponse> Of<TRequest, TResponse>(MethodType type, string service, string name)
         where TRequest : class, new()
         where TResponse : class, new()

@@ -84,8 +84,8 @@ internal static class EtcdMarshaller<T>
     /// <summary>The gRPC marshaller for this message type.</summary>
     public static readonly Marshaller<T> Instance = new(Write, Read);
 
-    /// <summary>The bytes of a message.</summary>
-    /// <param name="scratch">A buffer that it may overwrite.</param>
+    /// <summary>Encodes a message.</summary>
+    /// <param name="scratch">A buffer that this method may overwrite.</param>
     public static byte[] Encode(T message, ArrayBufferWriter<byte> scratch)
     {
         scratch.ResetWrittenCount();
@@ -97,7 +97,7 @@ internal static class EtcdMarshaller<T>
     {
         if (message is WatchResponse { EncodedEvents: { } events })
         {
-            // With its length known, gRPC writes straight to the connection.
+            // If gRPC knows the message's length, it writes straight to the connection.
             byte[] head = Encode(message, new ArrayBufferWriter<byte>());
             context.SetPayloadLength(head.Length + events.Sum(encoded => encoded.Length));
             IBufferWriter<byte> target = context.GetBufferWriter();

@@ -3,7 +3,7 @@ using ProtoBuf;
 
 namespace RaftStore.Etcd;
 
-// From etcd's rpc.proto: its clients fix every field number and every name.
+// From etcd's rpc.proto. etcd's clients depend on every field number and every name.
 
 [JsonConverter(typeof(EnumNames<CompareResult>))]
 public enum CompareResult
@@ -24,7 +24,7 @@ public enum CompareTarget
     Lease,
 }
 
-/// <summary>A comparison. Of the five operands, <see cref="Target"/> names the one that counts.</summary>
+/// <summary>A comparison. <see cref="Target"/> selects which of the five operand fields is used.</summary>
 [ProtoContract]
 public sealed record Compare
 {
@@ -41,7 +41,7 @@ public sealed record Compare
     /// <summary>Called by the serializer: etcd takes an empty end for "no end", and a missing one for "only this key".</summary>
     public bool ShouldSerializeRangeEnd() => !RangeEnd.IsEmpty;
 
-    // The operands are a oneof: of several, etcd keeps the last.
+    // The operands are a protobuf oneof. If several are sent, etcd keeps only the last.
     public bool ShouldSerializeValue() => !Value.IsEmpty;
 }
 

@@ -3,7 +3,7 @@ using ProtoBuf;
 
 namespace RaftStore.Etcd;
 
-// From etcd's rpc.proto: its clients fix every field number and every name.
+// From etcd's rpc.proto. etcd's clients depend on every field number and every name.
 
 [JsonConverter(typeof(EnumNames<EventType>))]
 public enum EventType
@@ -75,6 +75,6 @@ public sealed record WatchResponse
     [ProtoMember(7)] public bool Fragment { get; init; }
     [ProtoMember(11)] public List<Event>? Events { get; init; }
 
-    /// <summary>For a server, in place of <see cref="Events"/>: each as a response that has only this event. Messages merge by concatenation.</summary>
+    /// <summary>A server's alternative to <see cref="Events"/>: each event encoded as its own response. Protobuf merges concatenated messages.</summary>
     internal List<byte[]>? EncodedEvents { get; init; }
 }

@@ -9,6 +9,6 @@ public enum HistoryWait
     /// <summary>Time must pass: the oldest revision may be dropped once it is old enough.</summary>
     Time,
 
-    /// <summary>Entries must be applied: there is something to drop, and every entry, even an empty one, drops its share.</summary>
+    /// <summary>Entries must be applied: some history can be dropped, and every entry, even an empty one, drops a part of it.</summary>
     Entries,
 }

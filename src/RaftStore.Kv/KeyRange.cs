@@ -2,9 +2,9 @@ namespace RaftStore.Kv;
 
 /// <summary>A range of keys in byte order.</summary>
 /// <param name="Start">Inclusive; empty to start with the first key.</param>
-/// <param name="End">Exclusive; null for no end. An empty end is not null: no key is below it.</param>
-/// <remarks>Prefer <see cref="From"/> and <see cref="Between"/>. The conditional operator turns a null in one branch into an empty memory if the other
-/// branch is a memory or an array. That would turn a range without an end into an empty one.</remarks>
+/// <param name="End">Exclusive; null for no end. An empty end differs from null: it makes the range empty.</param>
+/// <remarks>Prefer <see cref="From"/> and <see cref="Between"/>. The conditional operator turns a null in one branch into an empty memory if the other branch
+/// is a memory or an array. That would turn a range without an end into an empty one.</remarks>
 public readonly record struct KeyRange(ReadOnlyMemory<byte> Start, ReadOnlyMemory<byte>? End)
 {
     /// <summary>Every key from <paramref name="start"/> onwards.</summary>
@@ -16,7 +16,7 @@ public readonly record struct KeyRange(ReadOnlyMemory<byte> Start, ReadOnlyMemor
     /// <summary>One key.</summary>
     public static KeyRange Only(ReadOnlyMemory<byte> key)
     {
-        // The next key in byte order is the same one with a zero byte after it.
+        // The next key in byte order is this key followed by a zero byte.
         byte[] next = new byte[key.Length + 1];
         key.CopyTo(next);
         return Between(next.AsMemory(..^1), next);
@@ -53,7 +53,7 @@ public readonly record struct KeyRange(ReadOnlyMemory<byte> Start, ReadOnlyMemor
     public bool Contains(KeyRange other) => other.IsEmpty || (other.Start.Span.SequenceCompareTo(Start.Span) >= 0
         && (End is not { } end || (other.End is { } last && last.Span.SequenceCompareTo(end.Span) <= 0)));
 
-    /// <summary>True if both have the same start and the same end. The operator == compares where these are in memory.</summary>
+    /// <summary>True if both ranges have the same start and end bytes. The == operator compares memory locations instead.</summary>
     public bool IsSameAs(KeyRange other) => Start.Span.SequenceEqual(other.Start.Span) && End.HasValue == other.End.HasValue
         && End.GetValueOrDefault().Span.SequenceEqual(other.End.GetValueOrDefault().Span);
 }

@@ -2,15 +2,15 @@ using System.Diagnostics.CodeAnalysis;
 
 namespace RaftStore.Kv;
 
-/// <summary>The state machine broke one of its own rules. The node must stop, because its state may no longer match the others'.</summary>
+/// <summary>The state machine violated one of its invariants. The node must stop, because its state may have diverged from the other nodes.</summary>
 public sealed class KvInvariantException(string message) : Exception(message);
 
-/// <summary>Checks the state machine's own rules in every build. Use it only if the message is cheap or rarely built. Bad input from clients and peers is
-/// refused long before it gets here.</summary>
+/// <summary>Checks the state machine's invariants in every build. Use it only if the message is cheap or rarely built. Invalid input from clients and peers is
+/// refused long before these checks.</summary>
 internal static class KvInvariant
 {
-    /// <summary>Returns only if the rule holds.</summary>
-    /// <exception cref="KvInvariantException">The rule is broken.</exception>
+    /// <summary>Throws unless the invariant holds.</summary>
+    /// <exception cref="KvInvariantException">The invariant is violated.</exception>
     internal static void Check([DoesNotReturnIf(false)] bool holds, string rule)
     {
         if (!holds)
@@ -19,7 +19,7 @@ internal static class KvInvariant
         }
     }
 
-    /// <summary>Reports a broken rule, with the numbers that show it.</summary>
+    /// <summary>Throws for a violated invariant. The message includes the offending values.</summary>
     [DoesNotReturn]
     internal static void Broken(FormattableString rule) => throw new KvInvariantException(FormattableString.Invariant(rule));
 }

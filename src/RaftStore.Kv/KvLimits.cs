@@ -5,17 +5,17 @@ namespace RaftStore.Kv;
 /// names and ranges.</summary>
 public sealed record KvLimits
 {
-    /// <summary>What a version counts towards the quota besides its key and value, in bytes. Its stamp and its slots in the index and the history take about
-    /// half. The rest pays for its tombstone in advance, so that a full store has the memory to delete everything.</summary>
+    /// <summary>What a version counts towards the quota besides its key and value, in bytes. About half covers its stamp and its slots in the index and the
+    /// history. The rest reserves space for its future tombstone, so that a full store has the memory to delete everything.</summary>
     public const int VersionOverheadBytes = 80;
 
     /// <summary>What a tombstone counts towards the quota, in bytes.</summary>
     public const int TombstoneBytes = 48;
 
-    /// <summary>The value of a limit that is not set. Only since rules version 3.</summary>
+    /// <summary>The value of a limit that is not set. Allowed since rules version 3.</summary>
     public const long None = 1L << 60;
 
-    /// <summary>What a version in history counts besides its key and value before rules version 3, in bytes. The quota counts nothing then.</summary>
+    /// <summary>The overhead of a version in history before rules version 3, in bytes. Under those rules, the quota counts no overhead.</summary>
     internal const int VersionOverheadBytesBeforeV3 = 128;
 
     /// <summary>The limits of an empty store, under rules version 1. See <see cref="Upgrade"/>.</summary>
@@ -27,7 +27,7 @@ public sealed record KvLimits
     /// <summary>The quota that the voter with the least memory can hold, in bytes; <see cref="None"/> until a leader has set it.</summary>
     public long MemoryQuotaBytes { get; init; } = None;
 
-    /// <summary>The active quota: the lower of the two, or 8 GiB while neither is set.</summary>
+    /// <summary>The active quota: the lower of the operator's quota and the memory quota, or 8 GiB while neither is set.</summary>
     public long EffectiveQuotaBytes => Math.Min(QuotaBytes, MemoryQuotaBytes) is < None and long bytes ? bytes : Default.QuotaBytes;
 
     /// <summary>The longest key that a put may have, in bytes.</summary>
@@ -55,7 +55,7 @@ public sealed record KvLimits
     /// <summary>True to refuse every put, as if the quota were reached. Deletes still work.</summary>
     public bool IsReadOnly { get; init; }
 
-    /// <summary>How many leases one user or token may have, and all anonymous clients together; 0 for any number.</summary>
+    /// <summary>The most leases per user or token; all anonymous clients share one such limit. 0 means unlimited.</summary>
     public int MaxClientLeases { get; init; }
 
     /// <summary>True if these are valid limits for a store.</summary>
@@ -69,7 +69,7 @@ public sealed record KvLimits
         && MinHistoryRevisions >= 0
         && MaxClientLeases >= 0;
 
-    /// <summary>The limits after the upgrade to a version from the one before. Those that the operator has not changed get its defaults.</summary>
+    /// <summary>The limits after an upgrade to this version from the previous one. Limits still at their default get the new version's default.</summary>
     internal KvLimits Upgrade(RulesVersion version) => version switch
     {
         RulesVersion.V3 => this with

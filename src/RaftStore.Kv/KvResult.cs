@@ -8,7 +8,7 @@ public enum KvStatus : byte
     /// <summary>The command was executed.</summary>
     Done = 0,
 
-    /// <summary>The condition did not hold; nothing changed. <see cref="KvResult.Previous"/> is what the key holds.</summary>
+    /// <summary>The condition did not hold; nothing changed. <see cref="KvResult.Previous"/> is the key's current item.</summary>
     ConditionFailed = 1,
 
     /// <summary>The command touches more than <see cref="KvLimits.MaxRangeKeys"/> keys, or needs too much memory at once; nothing changed.</summary>
@@ -45,7 +45,7 @@ public enum KvStatus : byte
     /// <summary>The token is not that of the lock's holder; nothing changed. <see cref="KvResult.Previous"/> describes the holder, if there is one.</summary>
     FenceFailed = 12,
 
-    /// <summary>Another command had the same idempotency key; nothing changed.</summary>
+    /// <summary>A different command has already used this idempotency key; nothing changed.</summary>
     KeyReused = 13,
 
     /// <summary>Too many idempotency keys are remembered; nothing changed.</summary>
@@ -54,7 +54,7 @@ public enum KvStatus : byte
     /// <summary>The idempotency key's session has ended, or the key is settled, so the store cannot tell whether this is a retry; nothing changed.</summary>
     SessionExpired = 15,
 
-    /// <summary>The put was to keep the value or the lease of a key that does not exist; nothing changed.</summary>
+    /// <summary>The put asked to keep the key's value or lease, but the key does not exist; nothing changed.</summary>
     KeyNotFound = 16,
 
     /// <summary>The command was executed, but its result was too long to remember or to forward. <see cref="KvResult.Version"/> is 1 if it was a transaction
@@ -78,7 +78,7 @@ public readonly record struct LeaseGrant(long Id, long TtlMs);
 
 /// <summary>The result of a command, for its proposer.</summary>
 /// <param name="Status">The outcome.</param>
-/// <param name="Revision">The store's revision after it.</param>
+/// <param name="Revision">The store's revision after the command.</param>
 /// <param name="Version">For a put: the key's new version.</param>
 /// <param name="Deleted">For a delete: how many keys it removed.</param>
 /// <param name="Previous">The item that the key held before, if there was one and the command asked for it or its condition failed.</param>
@@ -111,7 +111,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
     /// <summary>The longest encoded result, in bytes: its items, and a header for each operation. A longer one is not forwarded.</summary>
     public const int MaxBytes = HardLimits.MaxResultBytes + ((HardLimits.MaxPlainOperations + 1) * HeaderBytes);
 
-    /// <summary>How deeply parts may be nested: 128 transactions, a read in the last one, and its items.</summary>
+    /// <summary>The maximum nesting depth of parts: 128 transactions, a read in the innermost transaction, and that read's items.</summary>
     internal const int MaxDepth = 130;
 
     /// <summary>Bytes that a result with an item takes in addition to the key and the value.</summary>
@@ -125,7 +125,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
     private const int LeaseBytes = 16;
     private const int DeferredHeaderBytes = 8;
 
-    // Boxed, because results are copied often and few have one.
+    // Boxed, because results are copied often and few of them have a deferred query.
     private readonly StrongBox<RangeQuery>? _deferred;
 
     /// <summary>The result of each operation of a command, in order; empty if the command is a single operation.</summary>
@@ -138,7 +138,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
     /// <summary>True if this result or one of its parts has a <see cref="Deferred"/>.</summary>
     public bool HasDeferred => _deferred is not null || Parts.Any(part => part.HasDeferred);
 
-    /// <summary>For a lease that was granted or renewed.</summary>
+    /// <summary>The lease that the command granted or renewed, if any.</summary>
     public LeaseGrant? Lease { get; init; }
 
     /// <summary>The length of the encoded result in bytes.</summary>
@@ -157,7 +157,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
         }
     }
 
-    /// <summary>This result if it has at most <paramref name="maxBytes"/> encoded, otherwise a <see cref="KvStatus.ResultForgotten"/>.</summary>
+    /// <summary>Returns this result if its encoding fits in <paramref name="maxBytes"/>, otherwise a <see cref="KvStatus.ResultForgotten"/>.</summary>
     public KvResult LimitTo(int maxBytes)
         => EncodedBytes <= maxBytes ? this : new KvResult(KvStatus.ResultForgotten, Revision, Status == KvStatus.ComparisonFailed ? 1 : 0, 0, null);
 

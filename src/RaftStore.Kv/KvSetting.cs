@@ -58,7 +58,7 @@ public sealed class KvSetting
             (limits, value) => limits with { MemoryQuotaBytes = value }) { IsAutomatic = true },
     ];
 
-    /// <summary>Identifies the setting in a command; never reused for another one.</summary>
+    /// <summary>Identifies the setting in a command. An id is never reused for another setting.</summary>
     public int Id { get; }
 
     /// <summary>The name that users see.</summary>
@@ -73,10 +73,10 @@ public sealed class KvSetting
     /// <summary>The largest allowed value.</summary>
     public long Max { get; }
 
-    /// <summary>True if it may also be <see cref="KvLimits.None"/>.</summary>
+    /// <summary>True if the value may also be <see cref="KvLimits.None"/>.</summary>
     public bool AllowsNone { get; private init; }
 
-    /// <summary>True if the leader maintains it, and no client may change it.</summary>
+    /// <summary>True if the leader maintains this setting, and no client may change it.</summary>
     public bool IsAutomatic { get; private init; }
 
     /// <summary>The setting with that id, or null.</summary>
@@ -99,14 +99,14 @@ public sealed class KvSetting
     /// <summary>True if the setting may have that value.</summary>
     public bool Allows(long value) => (value >= Min && value <= Max) || (AllowsNone && value == KvLimits.None);
 
-    /// <summary>The rules that must be in force before that value is proposed, because older builds cannot read it.</summary>
+    /// <summary>The rules version that must be in force before this value is proposed, because older builds cannot read the value.</summary>
     public RulesVersion RulesFor(long value) => Name == "keyBytesMax" && value > HardLimits.MaxKeyBytesBeforeV4 ? RulesVersion.V4
         : IsAutomatic || value == KvLimits.None ? RulesVersion.V3 : RulesVersion.V1;
 
-    /// <summary>Reads its value from those limits.</summary>
+    /// <summary>Reads this setting's value from the given limits.</summary>
     public long ValueIn(KvLimits limits) => _read(limits);
 
-    /// <summary>Returns those limits with a different value for this setting, which must be in its range.</summary>
+    /// <summary>Returns a copy of the limits with a new value for this setting. The value must be in the setting's range.</summary>
     internal KvLimits Change(KvLimits limits, long value) => _write(limits, value);
 }
 

@@ -19,12 +19,12 @@ public enum ItemOrder : byte
     Value = 4,
 }
 
-/// <summary>Limits for a revision; 0 for none.</summary>
+/// <summary>Bounds on a revision; 0 means no bound.</summary>
 /// <param name="Min">The lowest revision; inclusive.</param>
 /// <param name="Max">The highest revision; inclusive.</param>
 public readonly record struct RevisionLimits(long Min, long Max)
 {
-    /// <summary>True if a revision is within them.</summary>
+    /// <summary>True if a revision is within the bounds.</summary>
     internal bool Allow(long revision) => revision >= Min && (Max == 0 || revision <= Max);
 }
 
@@ -35,7 +35,7 @@ public readonly record struct RangeQuery(KeyRange Range)
     /// <summary>The revision to read; 0 for the latest.</summary>
     public long Revision { get; init; }
 
-    /// <summary>In a <see cref="KvResult.Deferred"/>: the ordinal of the last change of that revision to see, -1 for none. Otherwise null.</summary>
+    /// <summary>In a <see cref="KvResult.Deferred"/>: the read sees the revision's changes up to this ordinal, or none if -1. Otherwise null.</summary>
     internal int? LastOrdinal { get; init; }
 
     /// <summary>Maximum number of items; 0 for all.</summary>

@@ -1,9 +1,9 @@
 namespace RaftStore.Kv;
 
-/// <summary>A union of key ranges. It contains a range if it contains all its keys, even if no single one of its ranges does.</summary>
+/// <summary>A union of key ranges. The set may contain a range that spans several of the ranges that it was built from.</summary>
 internal sealed class RangeSet
 {
-    /// <summary>Ordered, with a gap between each and the next.</summary>
+    /// <summary>The ranges in order. They neither overlap nor touch.</summary>
     private readonly KeyRange[] _parts;
 
     internal RangeSet(IEnumerable<KeyRange> ranges)
@@ -30,7 +30,7 @@ internal sealed class RangeSet
     /// <summary>True if the set contains the key.</summary>
     internal bool Contains(ReadOnlySpan<byte> key) => Find(key) is { } part && part.Contains(key);
 
-    /// <summary>True if the set contains every key of the range. For an empty range, it must contain the start.</summary>
+    /// <summary>True if the set contains every key of the range. For an empty range, the set must contain the range's start.</summary>
     internal bool Contains(KeyRange range)
     {
         if (range.IsEmpty || Find(range.Start.Span) is not { } part)

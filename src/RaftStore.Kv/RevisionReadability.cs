@@ -6,9 +6,9 @@ public enum RevisionReadability
     /// <summary>The revision is within the view's history.</summary>
     Readable,
 
-    /// <summary>The revision is below the compacted one.</summary>
+    /// <summary>The revision is below the compacted revision.</summary>
     Compacted,
 
-    /// <summary>The revision is above the view's.</summary>
+    /// <summary>The revision is above the view's revision.</summary>
     Future,
 }

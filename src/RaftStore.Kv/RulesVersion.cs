@@ -2,14 +2,14 @@ namespace RaftStore.Kv;
 
 /// <summary>The version of the rules by which entries are applied. It is part of the replicated state, and only <see cref="Commands.UpgradeRulesCommand"/>
 /// raises it. So every build replays an entry under the rules that first applied it.</summary>
-/// <remarks>A released version never changes. Whatever gives an entry another result, or a state another hash, needs a new one. <c>COMMANDS.md</c> lists the
+/// <remarks>A released version never changes. Any change to an entry's result or to a state's hash needs a new version. <c>COMMANDS.md</c> lists the
 /// differences.</remarks>
 public enum RulesVersion
 {
     /// <summary>The rules of an empty store, and of builds that knew no versions.</summary>
     V1 = 1,
 
-    /// <summary>Permissions follow effects, idempotency keys belong to accounts, and every result fits into <see cref="KvResult.MaxBytes"/>.</summary>
+    /// <summary>Permission checks cover side effects, idempotency keys are per account, and every result fits in <see cref="KvResult.MaxBytes"/>.</summary>
     V2 = 2,
 
     /// <summary>The quota counts memory, history is dropped to admit puts, ranges are unlimited, and the changes of a revision keep their order.</summary>

@@ -1,6 +1,6 @@
 namespace RaftStore.Kv.Auth;
 
-/// <summary>The caller may not read a key. It is thrown before the key is looked up.</summary>
+/// <summary>The caller may not read a key. This exception is thrown before the key is looked up.</summary>
 public sealed class AccessDeniedException(bool isAuthenticated)
     : Exception(isAuthenticated ? "The caller may not read these keys." : "Only callers with a name may read keys.")
 {

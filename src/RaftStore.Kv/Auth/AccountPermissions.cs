@@ -1,6 +1,6 @@
 namespace RaftStore.Kv.Auth;
 
-/// <summary>The permissions of a caller: the union of those of its roles.</summary>
+/// <summary>The permissions of a caller: the union of its roles' permissions.</summary>
 public sealed class AccountPermissions
 {
     /// <summary>The permissions of an anonymous caller.</summary>

@@ -7,13 +7,13 @@ public enum AdminPermissions : byte
     /// <summary>No administration.</summary>
     None = 0,
 
-    /// <summary>Change members, and move leadership.</summary>
+    /// <summary>Change members, and transfer leadership.</summary>
     Members = 1 << 0,
 
     /// <summary>Read and change the cluster's settings, and compact the history.</summary>
     Settings = 1 << 1,
 
-    /// <summary>Read and change users, roles and tokens. This implies all others, because the caller can grant them to itself.</summary>
+    /// <summary>Read and change users, roles and tokens. This implies every other permission, because the caller can grant itself any of them.</summary>
     Auth = 1 << 2,
 
     /// <summary>Download all data.</summary>
@@ -25,6 +25,6 @@ public enum AdminPermissions : byte
     /// <summary>Inject faults.</summary>
     Faults = 1 << 5,
 
-    /// <summary>All of these.</summary>
+    /// <summary>All administrative permissions.</summary>
     All = Members | Settings | Auth | Snapshot | Metrics | Faults,
 }

@@ -25,13 +25,13 @@ public abstract record AuthRecord(string Name)
     /// <summary>True if both records have the same kind and name, so that one replaces the other.</summary>
     public bool IsSameAs(AuthRecord other) => Id == other.Id;
 
-    /// <summary>True if a build from before rules version 4 could not use it.</summary>
+    /// <summary>True if a build from before rules version 4 could not use this record.</summary>
     internal virtual bool NeedsV4 => !IsPlainName(Name);
 
-    /// <summary>True for 1 to <see cref="MaxNameLength"/> characters.</summary>
+    /// <summary>True if the text is a valid name: 1 to <see cref="MaxNameLength"/> characters.</summary>
     public static bool IsName(string text) => text.Length is >= 1 and <= MaxNameLength;
 
-    /// <summary>True for a short name of letters, digits, '.', '_' and '-'. Before rules version 4 there are no others.</summary>
+    /// <summary>True for a short name of letters, digits, '.', '_' and '-'. Before rules version 4, only these names are allowed.</summary>
     public static bool IsPlainName(string text) =>
         text.Length is >= 1 and <= MaxPlainNameLength && text.All(character => char.IsAsciiLetterOrDigit(character) || character is '.' or '_' or '-');
 
@@ -62,7 +62,7 @@ public abstract record AuthRecord(string Name)
     private protected abstract void WriteRest(IBufferWriter<byte> target);
 }
 
-/// <summary>The kind of a record. Logs contain these numbers, so none is ever reused.</summary>
+/// <summary>The kind of a record. Logs contain these numbers, so a number is never reused.</summary>
 internal enum AuthKind : long
 {
     Role = 1,

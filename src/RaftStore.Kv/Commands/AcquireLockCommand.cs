@@ -7,7 +7,7 @@ namespace RaftStore.Kv.Commands;
 
 /// <summary>Acquires a lock, or joins its queue.</summary>
 /// <param name="Name">The lock's name.</param>
-/// <param name="Owner">A name that the client chooses. If it is not empty and already has a claim, that claim is renewed with the new time to live.</param>
+/// <param name="Owner">A name that the client chooses. If a named owner already has a claim, that claim is renewed with the new time to live.</param>
 /// <param name="TtlMs">How long the claim lives after each renewal of its lease, in milliseconds.</param>
 /// <param name="Ticket">A unique id of the request, above 0. <see cref="LeaveLockCommand"/> ends a claim only if no later request has asked for it.</param>
 /// <param name="Waits">True to join the queue if another owner holds the lock.</param>
@@ -74,7 +74,7 @@ public readonly record struct AcquireLockCommand(string Name, string Owner, long
             ? null : "a claim has a wrong owner, time to live or ticket";
     }
 
-    /// <remarks>Asking again as a claim's owner gives its lease a new time to live, which decides when the lease's keys are deleted.</remarks>
+    /// <remarks>If the owner already has a claim, the command resets its lease's time to live, and so affects when the lease's keys are deleted.</remarks>
     bool ICommand<AcquireLockCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => LockClaim.IsAllowed(Name, permissions)
         && (state is not { Rules: >= RulesVersion.V2 } || state.Locks.Find(Name, Owner) is not { } own || state.MayControlLease(own.Lease, permissions));
 
@@ -105,7 +105,7 @@ public readonly record struct AcquireLockCommand(string Name, string Owner, long
             return entry.Unchanged(KvStatus.TooManyLeases);
         }
 
-        // The queue is in the order of the leases, whatever ids clients have taken for theirs.
+        // The queue is ordered by lease id, so the new id must exceed the last claim's, even if clients have chosen high ids for their own leases.
         long lease = Math.Max(state.AppliedIndex * GrantLeaseCommand.IdsPerEntry, queue.LastLease + 1);
         LockClaim added = new(Name, Owner, state.Leases.FreeIdFrom(lease), Ticket, Token: 0);
         if (!state.HasCapacityFor(added.StoredBytes + LeasesView.StoredBytesEach))

@@ -10,29 +10,28 @@ internal sealed class AppliedEntry(KvState state)
 {
     private readonly Stack<IEnumerator> _rest = new();
 
-    /// <summary>The replicated state. Commands change it only here.</summary>
+    /// <summary>The replicated state. Commands change the state only through this property.</summary>
     internal KvState State => state;
 
     /// <summary>True while an entry is being applied.</summary>
     internal bool IsOpen { get; private set; }
 
-    /// <summary>The result for the proposer. Remaining work may change it when it ends.</summary>
+    /// <summary>The result for the proposer. The entry's remaining work may still replace this result.</summary>
     internal KvResult Result { get; set; }
 
-    /// <summary>True once a transaction has passed the quota check for all its puts. Without this, its own deletions could make a later put fail, because each
-    /// leaves a tombstone with the key, which counts towards the quota.</summary>
+    /// <summary>True once a transaction has passed the quota check for all its puts. Checking each put again could fail, because the transaction's own deletes
+    /// leave tombstones, which count towards the quota.</summary>
     internal bool HasCheckedQuota { get; set; }
 
-    /// <summary>How much of its ranges the result may still hold.</summary>
+    /// <summary>The remaining budget for range items that the result may hold inline.</summary>
     internal InlineBudget Inline { get; set; }
 
-    /// <summary>Where the key of the next put probably belongs. A wrong hint costs only time.</summary>
+    /// <summary>A hint: the index leaf where the key of the next put probably belongs. A wrong hint costs only time.</summary>
     internal IndexNode? LikelyLeaf { get; set; }
 
     /// <summary>The permissions of the entry's caller.</summary>
     internal AccountPermissions Permissions { get; private set; } = AccountPermissions.All;
 
-    /// <summary>Sets the entry's caller.</summary>
     internal void SetCaller(long account)
     {
         state.Account = account;
@@ -59,7 +58,7 @@ internal sealed class AppliedEntry(KvState state)
     }
 
     /// <summary>The result of a command that created no revision.</summary>
-    /// <param name="held">The item that failed the condition, if there is one. No response has its value, so rules version 3 does not copy that.</param>
+    /// <param name="held">The item that failed the condition, if there is one. Since rules version 3 its value is omitted, as no response needs it.</param>
     internal KvResult Unchanged(KvStatus status, KeyVersion? held = null) => new(status, state.Revision, 0, 0,
         state.Rules >= RulesVersion.V3 && held is { } item ? item.AsSpan().WithoutValue().ToItem() : held?.ToItem());
 
@@ -79,12 +78,12 @@ internal sealed class AppliedEntry(KvState state)
 
     /// <summary>Splits a long command: later calls of <see cref="Continue"/> do the rest, so that the apply thread can do other work in between. Readers see
     /// all of the command or nothing.</summary>
-    /// <param name="rest">The remaining work. It yields after each version that it changes, except the last. If it splits off work itself, that is done at its
-    /// next yield.</param>
+    /// <param name="rest">The remaining work, which yields after each version that it changes, except the last. If this work calls <c>ContinueWith</c> itself,
+    /// the nested work runs at the next yield.</param>
     internal void ContinueWith(IEnumerator rest) => _rest.Push(rest);
 
     /// <summary>Continues with the remaining work.</summary>
-    /// <param name="maxVersions">Maximum number of versions to change; on return, how many of those are left.</param>
+    /// <param name="maxVersions">Maximum number of versions to change; on return, the unused part of this budget.</param>
     /// <returns>True if no work is left.</returns>
     internal bool Continue(ref int maxVersions)
     {

@@ -4,8 +4,8 @@ using RaftStore.Kv.State;
 namespace RaftStore.Kv.Commands;
 
 /// <summary>Raises the store's revision and compacts all history, so that no revision of another store can be mistaken for one of this store. Builds from
-/// before <see cref="RulesVersion.V2"/> cannot read it.</summary>
-/// <param name="Revision">From 1 to <see cref="MaxRevision"/>. If the store is further already, it only compacts.</param>
+/// before <see cref="RulesVersion.V2"/> cannot read this command.</summary>
+/// <param name="Revision">From 1 to <see cref="MaxRevision"/>. If the store is already past this revision, the command only compacts.</param>
 /// <remarks>
 /// <code>
 ///  0  kind 21, format 1, flags 0, 0
@@ -15,7 +15,7 @@ namespace RaftStore.Kv.Commands;
 /// </remarks>
 public readonly record struct BumpRevisionCommand(long Revision) : ICommand<BumpRevisionCommand>, IKvCommand
 {
-    /// <summary>Revisions are numbers in JSON, and many readers keep only 53 bits. This leaves half of that range for later writes.</summary>
+    /// <summary>The highest revision to jump to. Many JSON parsers keep only 53 bits of a number, and half of that range is left for later writes.</summary>
     public const long MaxRevision = 1L << 52;
 
     private const byte Kind = 21;

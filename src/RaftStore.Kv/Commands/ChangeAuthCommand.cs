@@ -19,7 +19,7 @@ namespace RaftStore.Kv.Commands;
 /// </remarks>
 public sealed record AuthChange(long Revision, bool IsEnabled) : IKvCommand
 {
-    /// <summary>Records to add. Each replaces the one with the same kind and name.</summary>
+    /// <summary>Records to add. Each replaces any existing record with the same kind and name.</summary>
     public IReadOnlyList<AuthRecord> Puts { get; init; } = [];
 
     /// <summary>Records to remove.</summary>
@@ -118,7 +118,7 @@ internal readonly ref struct ChangeAuthCommand : ICommand<ChangeAuthCommand>
 
         if (entry.State.Rules >= RulesVersion.V4 && entry.State.Auth.Current.IsEnabled && !IsEnabled)
         {
-            // As in etcd, turning authentication off ends all logins, because anyone can then change their users.
+            // As in etcd, turning authentication off ends all logins, because anyone can then change the logged-in users' accounts.
             entry.State.Tables.Get<LoginTable>().Clear();
         }
 

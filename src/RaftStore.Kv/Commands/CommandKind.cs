@@ -3,7 +3,7 @@ using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>A kind of command, for code that does not know which one it handles.</summary>
+/// <summary>Describes one kind of command, for code that handles all kinds alike.</summary>
 internal abstract class CommandKind
 {
     /// <summary>The first byte of every command of this kind.</summary>

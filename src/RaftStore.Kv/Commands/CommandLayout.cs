@@ -1,9 +1,9 @@
 namespace RaftStore.Kv.Commands;
 
-/// <summary>The parts that the layouts in <c>COMMANDS.md</c> share.</summary>
+/// <summary>Helpers for the parts that the command layouts in <c>COMMANDS.md</c> share.</summary>
 internal static class CommandLayout
 {
-    /// <summary>The only format of each kind so far.</summary>
+    /// <summary>The format number. So far, every kind of command has only this format.</summary>
     internal const byte Format = 1;
 
     /// <summary>Kind, format, flags and condition: the start of every command.</summary>
@@ -18,7 +18,7 @@ internal static class CommandLayout
 
     private const int NumberCountAt = 4;
 
-    /// <summary>Where the numbers begin in a command that has nothing else.</summary>
+    /// <summary>The offset of the first number in a command that consists only of numbers.</summary>
     private const int NumbersAt = 8;
 
     /// <summary>Encodes a command that consists of numbers.</summary>
@@ -97,7 +97,7 @@ internal static class CommandLayout
             : FormattableString.Invariant($"condition {bytes[3]} with revision {condition.Revision} of command kind {bytes[0]} is not known to this version");
     }
 
-    /// <summary>Decodes a command if it is of this kind. It must have passed <see cref="KvCommand.Check"/>.</summary>
+    /// <summary>Decodes a command if its kind is <c>TCommand</c>. The command must have passed <see cref="KvCommand.Check"/>.</summary>
     internal static bool TryRead<TCommand>(ReadOnlySpan<byte> bytes, out TCommand command)
         where TCommand : struct, ICommand<TCommand>, allows ref struct
     {
@@ -105,7 +105,7 @@ internal static class CommandLayout
         return bytes[0] == TCommand.Kind && TCommand.Read(bytes, out command) is null;
     }
 
-    /// <exception cref="ArgumentOutOfRangeException">No key can have that length.</exception>
+    /// <exception cref="ArgumentOutOfRangeException">The key is empty or too long.</exception>
     internal static void CheckKey(ReadOnlySpan<byte> key)
     {
         if (!KvCommand.IsKeyLength(key.Length))

@@ -1,6 +1,6 @@
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Rules for commands that contain another one.</summary>
+/// <summary>Rules for commands that wrap another command.</summary>
 internal static class CommandWrapping
 {
     /// <summary>Checks that the inner command is a client request of a lower layer than the outer one. That bounds the nesting.</summary>

@@ -29,7 +29,7 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
 
     private const int HeaderBytes = 12;
 
-    /// <summary>Builds a command that deletes a range.</summary>
+    /// <summary>Creates a command that deletes a range.</summary>
     public DeleteRangeCommand(KeyRange range, bool wantsPrevious = false)
         : this(range.Start.Span, range.End is { } end ? end.Span : [], range.End is not null, wantsPrevious)
     {
@@ -108,7 +108,7 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
         KeyRange range = Range;
         long count = state.Versions.Count(range, ChangeId.Latest);
 
-        // A transaction has checked the keys from before it. It may have put more since.
+        // Skip the limit in a transaction, which was checked against the state before it began. Its own puts may have added keys since.
         if (!entry.HasCheckedQuota && count > state.Limits.MaxRangeKeys)
         {
             return entry.Unchanged(KvStatus.RangeTooLarge);

@@ -19,7 +19,7 @@ namespace RaftStore.Kv.Commands;
 /// </remarks>
 public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireLeasesCommand.MaxWork) : ICommand<ExpireLeasesCommand>, IKvCommand
 {
-    /// <summary>The most work of one entry: a few milliseconds, during which other writes wait.</summary>
+    /// <summary>The most leases and keys that one entry processes. That takes a few milliseconds, during which other writes wait.</summary>
     public const int MaxWork = 1000;
 
     private const int WorkAt = 16;
@@ -74,14 +74,14 @@ public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireL
         return entry.Unchanged(KvStatus.Done);
     }
 
-    /// <summary>Ends leases until none is due, or until this entry has done enough. The leader then proposes the next command.</summary>
+    /// <summary>Ends leases until none has expired, or until the work limit is reached. The leader then proposes another command for the rest.</summary>
     private static IEnumerator Expire(AppliedEntry entry, long work)
     {
         KvState state = entry.State;
         int done = 0;
         while (done < work && state.Leases.TryFindExpired(state.ClusterTimeMs, out KvLease? ended))
         {
-            // A step that only corrects the order must not count: a node that has loaded a snapshot has nothing to correct.
+            // A step that only reorders the expiry queue must not count as work, because a node that has loaded a snapshot does not take that step.
             if (ended is not null)
             {
                 done += 1 + ended.KeySet.Count;

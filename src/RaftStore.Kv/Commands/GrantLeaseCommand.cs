@@ -18,7 +18,7 @@ namespace RaftStore.Kv.Commands;
 /// </remarks>
 public readonly record struct GrantLeaseCommand(long Id, long TtlMs, bool IsSession = false) : ICommand<GrantLeaseCommand>, IKvCommand
 {
-    /// <summary>An entry makes fewer leases than this, so ids that begin at the entry's index times this are unlikely to be taken.</summary>
+    /// <summary>An entry creates fewer leases than this. Its lease ids start at its index times this number, so they are unlikely to be in use.</summary>
     internal const int IdsPerEntry = 1024;
 
     private const byte SessionFlag = 1;
@@ -73,7 +73,7 @@ public readonly record struct GrantLeaseCommand(long Id, long TtlMs, bool IsSess
             : entry.Unchanged(KvStatus.QuotaReached);
     }
 
-    /// <summary>Creates a lease whose id is free, or 0 to choose one.</summary>
+    /// <summary>Creates a lease. <c>id</c> must be unused, or 0 to let the store choose an id.</summary>
     internal static LeaseGrant Grant(KvState state, long id, long ttlMs, bool isSingleKey, bool isSession = false)
     {
         long chosen = id != 0 ? id : state.Leases.FreeIdFrom(state.AppliedIndex * IdsPerEntry);

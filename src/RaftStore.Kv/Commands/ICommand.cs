@@ -8,7 +8,7 @@ namespace RaftStore.Kv.Commands;
 internal interface ICommand<TSelf>
     where TSelf : struct, ICommand<TSelf>, allows ref struct
 {
-    /// <summary>The first byte of the command. Logs contain it forever, so it is never reused for another command.</summary>
+    /// <summary>The first byte of the command. Logs keep this number forever, so it is never reused for another command.</summary>
     static abstract byte Kind { get; }
 
     /// <summary>True if the command can make the store larger: it is refused while disks are full or memory is short.</summary>
@@ -20,27 +20,27 @@ internal interface ICommand<TSelf>
     /// <summary>True if the command can be an operation of a transaction.</summary>
     static virtual bool IsOperation => false;
 
-    /// <summary>The nesting layer: 0 if the command wraps no other. A command can only wrap one of a lower layer.</summary>
+    /// <summary>The nesting layer: 0 if the command wraps no other. A command can only wrap a command of a lower layer.</summary>
     static virtual int Layer => 0;
 
     /// <summary>True if clients may send the command. False if only the leader proposes it, or if it only occurs in a transaction.</summary>
     static virtual bool IsRequest => true;
 
-    /// <summary>Decodes a command of known kind and format. Every other byte must be valid and accounted for. Lengths are not checked against the active limits
-    /// here.</summary>
+    /// <summary>Decodes a command of known kind and format. All remaining bytes must be valid, with none left over. Lengths are not checked against the active
+    /// limits here.</summary>
     /// <returns>The error, or null.</returns>
     static abstract string? Read(ReadOnlySpan<byte> bytes, out TSelf command);
 
-    /// <summary>Returns the same as <see cref="Read"/>. A command overrides it if it can check more cheaply.</summary>
+    /// <summary>Returns the same error as <see cref="Read"/>. A command overrides this method if it has a cheaper check.</summary>
     static virtual string? Check(ReadOnlySpan<byte> bytes) => TSelf.Read(bytes, out _);
 
-    /// <summary>Whether a caller may send the command. Everything that the result reveals counts, and so do branches that are not taken.</summary>
+    /// <summary>Whether a caller may send the command. The check covers everything that the result reveals, and branches that are not taken.</summary>
     /// <param name="permissions">The caller's permissions. The method is not called if they are unrestricted.</param>
-    /// <param name="state">The state that it would change. Null before it is in the log: then a command that depends on the state is allowed.</param>
+    /// <param name="state">The state to be changed. Null before the command is in the log; checks that depend on the state then pass.</param>
     bool IsAllowed(AccountPermissions permissions, KvState? state);
 
     /// <summary>Executes the command, or refuses it before anything has changed.</summary>
-    /// <remarks>A command that touches many keys leaves them to <see cref="AppliedEntry.ContinueWith"/>.</remarks>
+    /// <remarks>A command that touches many keys hands that work to <see cref="AppliedEntry.ContinueWith"/>.</remarks>
     /// <returns>The result for the proposer.</returns>
     KvResult Apply(AppliedEntry entry);
 }

@@ -4,7 +4,7 @@ namespace RaftStore.Kv.Commands;
 /// bytes.</summary>
 public interface IKvCommand
 {
-    /// <summary>False if one of its keys is empty or longer than <see cref="HardLimits.MaxKeyBytes"/>.</summary>
+    /// <summary>False if one of the command's keys is empty or longer than <see cref="HardLimits.MaxKeyBytes"/>.</summary>
     bool HasValidKeys { get; }
 
     /// <summary>The length of the command's longest value, in bytes; 0 if it has none.</summary>

@@ -18,13 +18,13 @@ namespace RaftStore.Kv.Commands;
 /// </remarks>
 public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
 {
-    /// <summary>The longest key.</summary>
+    /// <summary>The maximum length of an idempotency key.</summary>
     public const int MaxKeyLength = IdempotencyKey.MaxLength;
 
     /// <summary>How long a result is remembered, in milliseconds of cluster time.</summary>
     public const long RememberedMs = 10 * 60 * 1000;
 
-    /// <summary>The longest result that is remembered, in bytes. For a longer one, the store remembers only that the command was executed.</summary>
+    /// <summary>The longest result that is remembered, in bytes. For a longer result, the store remembers only that the command was executed.</summary>
     internal const int MaxResultBytes = 16 << 10;
 
     private const int HeaderBytes = 5;
@@ -43,16 +43,16 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
 
     internal string Key { get; }
 
-    /// <summary>0, or up to which sequence number the client needs no results any more.</summary>
+    /// <summary>The client no longer needs the results up to this sequence number; 0 for none.</summary>
     internal long Acknowledged { get; }
 
     internal ReadOnlySpan<byte> Inner { get; }
 
-    /// <summary>True for 1 to <see cref="MaxKeyLength"/> visible ASCII characters.</summary>
+    /// <summary>True if the text is a valid idempotency key: 1 to <see cref="MaxKeyLength"/> visible ASCII characters.</summary>
     public static bool IsKey(string text) => IdempotencyKey.IsValid(text);
 
     /// <summary>Wraps an encoded command with an idempotency key.</summary>
-    /// <param name="acknowledged">For a key of a session: the client has the results up to this sequence number, which is below the key's. 0 for none.</param>
+    /// <param name="acknowledged">For a session key: the client has received all results up to this sequence number, which is below the key's; or 0.</param>
     public static ReadOnlyMemory<byte> Encode(string key, ReadOnlySpan<byte> command, long acknowledged = 0)
     {
         byte[] idempotent = [.. new byte[HeaderBytes], .. Encoding.ASCII.GetBytes(key), .. new byte[acknowledged > 0 ? sizeof(long) : 0], .. command];
@@ -89,7 +89,7 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
         long forgottenMs = state.ClusterTimeMs - RememberedMs;
         state.Results.ForgetUpTo(forgottenMs);
 
-        // In this order: finding a result that is too old forgets it, and that settles a session's key.
+        // Look up the result before checking the session: the lookup discards an expired result, which settles that result's session key.
         IdempotencyKey key = new(state.Rules >= RulesVersion.V2 ? state.Account : 0, Key);
         RememberedResult? found = state.Results.Find(key, forgottenMs);
         if (found is null && key.Account != 0 && state.Results.Find(key with { Account = 0 }, forgottenMs) is { } old && old.Digest == digest)
@@ -147,7 +147,7 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
         }
     }
 
-    /// <summary>What is remembered of an entry's result. Long results would soon fill the table.</summary>
+    /// <summary>The part of an entry's result that is remembered. Long results would soon fill the table.</summary>
     private static KvResult Shorten(AppliedEntry entry) => entry.Result switch
     {
         var result when entry.State.Rules < RulesVersion.V2 => result.EncodedBytes <= MaxResultBytes ? result : entry.Unchanged(KvStatus.ResultForgotten),

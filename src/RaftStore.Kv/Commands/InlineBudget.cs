@@ -2,21 +2,21 @@ using RaftStore.Kv.Mvcc;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>How much of its ranges one result may hold itself. Every node computes the result, and it may be forwarded or remembered. So for a larger range it
-/// holds only the query (<see cref="KvResult.Deferred"/>), and the node that responds reads it from its own history.</summary>
+/// <summary>Limits the range items that one result holds inline, because every node computes the result, and may forward or remember it. For a larger range,
+/// the result holds only the query (<see cref="KvResult.Deferred"/>), and the responding node runs that query on its own history.</summary>
 /// <param name="Keys">How many live keys may be looked at.</param>
 /// <param name="Bytes">How many bytes the items may take in the result.</param>
 internal record struct InlineBudget(long Keys, long Bytes)
 {
-    /// <summary>Costs a fraction of a millisecond, and is small enough for a queued response to hold.</summary>
+    /// <summary>The default budget takes a fraction of a millisecond to read, and is small enough for a queued response to hold.</summary>
     internal static readonly InlineBudget Default = new(1000, 64 << 10);
 
-    /// <summary>Before rules version 3, which refuse what is too large.</summary>
+    /// <summary>The budget before rules version 3. Those rules refuse a range that is too large instead of deferring the read.</summary>
     internal static readonly InlineBudget Unlimited = new(long.MaxValue, long.MaxValue);
 
     /// <summary>Reads a range, and takes its cost from the budget. The decision depends only on the replicated state.</summary>
     /// <param name="asOf">The present state.</param>
-    /// <param name="last">Its last change, which a deferred read must name.</param>
+    /// <param name="last">The last change in that state. A deferred read refers to this change.</param>
     /// <returns>A result as <see cref="ReadRangeCommand"/> describes it.</returns>
     internal KvResult Read(VersionStore store, in RangeQuery query, ChangeId asOf, ChangeId last)
     {
@@ -24,7 +24,7 @@ internal record struct InlineBudget(long Keys, long Bytes)
         RangeCursor cursor = new(store, query, asOf);
         bool isUnlimited = this == Unlimited;
 
-        // The cost of an older revision is not known without reading it.
+        // The cost of reading an older revision is not known in advance.
         long count = query.Revision == 0 || isUnlimited ? cursor.Count() : long.MaxValue;
         bool isInOrder = query is { Order: ItemOrder.Key, Created: (0, 0), Modified: (0, 0), Revision: 0 };
         long keys = isInOrder && query.CountOnly ? 0 : isInOrder && query.Limit > 0 ? Math.Min(count, query.Limit + 1L) : count;

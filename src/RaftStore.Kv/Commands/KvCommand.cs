@@ -14,14 +14,14 @@ public static class KvCommand
     /// <returns>Null if <see cref="Store.KvStore.Apply"/> can execute it.</returns>
     public static string? Check(ReadOnlySpan<byte> command) => CommandList.Check(command);
 
-    /// <summary>Returns why a command from another node must not be proposed: it is broken, and once committed would stop every node, or a client cannot ask
-    /// for it.</summary>
-    /// <returns>Null if it may be proposed.</returns>
+    /// <summary>Returns why a command from another node must not be proposed: either it is malformed and would stop every node once committed, or clients are
+    /// not allowed to send this kind of command.</summary>
+    /// <returns>Null if the command may be proposed.</returns>
     public static string? CheckRequest(ReadOnlySpan<byte> command) =>
         Check(command) ?? (CommandList.Find(command)!.IsRequest ? null : FormattableString.Invariant($"command kind {command[0]} cannot come from a client"));
 
     /// <summary>The rules that must be in force before a command is proposed, because older builds cannot read it or its result.</summary>
-    /// <param name="command">Has passed <see cref="Check"/>, and contains no other command.</param>
+    /// <param name="command">A command that has passed <see cref="Check"/>, and contains no other command.</param>
     public static RulesVersion RulesFor(ReadOnlySpan<byte> command) =>
         (CommandLayout.TryRead(command, out TransactionCommand transaction) && transaction.NeedsV4)
         || (CommandLayout.TryRead(command, out DeleteRangeCommand delete) && Math.Max(delete.Start.Length, delete.End.Length) > HardLimits.MaxKeyBytesBeforeV4)

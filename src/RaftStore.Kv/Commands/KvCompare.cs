@@ -14,7 +14,7 @@ public enum KvCompareTarget : byte
     /// <summary>The revision of the key's last change.</summary>
     ModRevision = 2,
 
-    /// <summary>The key's value, in byte order. No such comparison holds for a missing key.</summary>
+    /// <summary>The key's value, in byte order. A value comparison always fails for a missing key.</summary>
     Value = 3,
 
     /// <summary>The id of the key's lease; 0 for none.</summary>
@@ -68,7 +68,7 @@ public readonly record struct KvCompare(
     private const byte RangeFlag = 1;
     private const byte HasEndFlag = 2;
 
-    /// <summary>A comparison of a number of one key.</summary>
+    /// <summary>Creates a comparison of a numeric property of one key, such as its version.</summary>
     public static KvCompare Of(ReadOnlyMemory<byte> key, KvCompareTarget target, KvCompareOperator how, long number)
         => new(key, null, target, how, number, default);
 
@@ -95,8 +95,8 @@ public readonly record struct KvCompare(
         Value.Span.CopyTo(target[(HeaderBytes + Key.Length + end.Length)..]);
     }
 
-    /// <summary>Reads a comparison from the start of <paramref name="source"/>, which then begins after it.</summary>
-    /// <returns>False if there is none.</returns>
+    /// <summary>Reads a comparison from the start of <paramref name="source"/>, and advances the source past it.</summary>
+    /// <returns>False if the source does not start with a valid comparison.</returns>
     internal static bool TryRead(ref ReadOnlyMemory<byte> source, out KvCompare compare)
     {
         compare = default;

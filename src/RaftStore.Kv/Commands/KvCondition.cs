@@ -5,7 +5,7 @@ namespace RaftStore.Kv.Commands;
 /// <summary>The condition of a write, checked when its entry is applied.</summary>
 public enum KvConditionKind : byte
 {
-    /// <summary>Always.</summary>
+    /// <summary>No condition: the write always happens.</summary>
     None = 0,
 
     /// <summary>Only if the key's mod revision is the given one; 0 stands for "does not exist".</summary>

@@ -62,7 +62,7 @@ public readonly record struct LeaveLockCommand(long Lease, long Ticket, bool Rel
             return entry.Unchanged(KvStatus.Done) with { Version = claim.Token };
         }
 
-        // A node sends this with the cluster's permissions, so it must not delete keys. They stay until their lease ends.
+        // A node sends this command with the cluster's permissions, so the command must not delete keys. The keys stay until their lease ends.
         KvLease lease = state.Leases.Find(Lease)!;
         if (state.Rules >= RulesVersion.V2 && lease.KeySet.Count > 0)
         {

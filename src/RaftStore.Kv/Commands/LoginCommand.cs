@@ -51,12 +51,12 @@ public readonly record struct LoginCommand(Login Login, long NowMs) : ICommand<L
         return login.IsValid && command.NowMs >= 0 ? null : "a login has numbers that no login can have";
     }
 
-    /// <remarks>Only the cluster's own account may send it, and that account skips this check.</remarks>
+    /// <remarks>Only the cluster's own account may send this command, and that account skips this check.</remarks>
     bool ICommand<LoginCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => false;
 
     KvResult ICommand<LoginCommand>.Apply(AppliedEntry entry)
     {
-        // A full store accepts logins, so that an operator can free space. Their number is limited.
+        // A full store still accepts logins, so that an operator can free space. The number of logins is limited.
         LoginTable logins = entry.State.Tables.Get<LoginTable>();
         if (NowMs > 0 || entry.State.Rules < RulesVersion.V4 || logins.Contains(Login.Hash))
         {

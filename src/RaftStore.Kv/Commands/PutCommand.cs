@@ -61,7 +61,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     /// <summary>What the put adds to the store's size.</summary>
     internal int StoredBytes(VersionedKey was) => Key.Length + ValueFor(was).Length + (Lease.IsNew ? LeasesView.StoredBytesEach : 0);
 
-    /// <summary>About how much the put raises <see cref="KvState.LiveBytes"/> since rules version 3. A lease holds a second copy of each of its keys.</summary>
+    /// <summary>Roughly how much the put raises <see cref="KvState.LiveBytes"/> since rules version 3. A lease holds a second copy of its keys.</summary>
     internal int GrowthBytes(VersionedKey was) => StoredBytes(was) - (was.Live?.StoredBytes ?? -KvLimits.VersionOverheadBytes)
         + (Lease.Kind is PutLeaseKind.New or PutLeaseKind.Existing && (was.Live?.Stamp.Lease ?? 0) == 0 ? Key.Length : 0);
 
@@ -69,7 +69,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     internal ReadOnlySpan<byte> ValueFor(VersionedKey was) => KeepsValue && was.Live is { } live ? live.Value : Value;
 
     /// <summary>Checks the put against the key's current version.</summary>
-    /// <returns>Why not, or <see cref="KvStatus.Done"/>.</returns>
+    /// <returns>The reason to refuse the put, or <see cref="KvStatus.Done"/>.</returns>
     internal KvStatus Check(KvState state, VersionedKey was) => KeepsValue && !was.IsLive ? KvStatus.KeyNotFound : Lease.Check(state, was);
 
     internal ReadOnlySpan<byte> Key { get; }
@@ -83,7 +83,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
 
     internal PutLease Lease { get; }
 
-    /// <summary>True if the key, which must exist, keeps its value. <see cref="Value"/> is empty then.</summary>
+    /// <summary>True to keep the key's current value. The key must then exist, and <see cref="Value"/> is empty.</summary>
     public bool KeepsValue { get; init; }
 
     /// <inheritdoc/>
@@ -171,7 +171,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
         return null;
     }
 
-    /// <summary>The key of a command if that is a put; otherwise empty.</summary>
+    /// <summary>The key of a put command; empty for any other command.</summary>
     internal static ReadOnlyMemory<byte> KeyOf(ReadOnlyMemory<byte> command) => CommandLayout.TryRead(command.Span, out PutCommand put)
         ? command.Slice(command.Length - put.Value.Length - put.Key.Length, put.Key.Length) : default;
 

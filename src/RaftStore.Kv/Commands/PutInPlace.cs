@@ -2,7 +2,7 @@ namespace RaftStore.Kv.Commands;
 
 /// <summary>A put whose value is in a buffer with free space in front of it for the rest of the command. Encoding fills in that space, so the value is not
 /// copied.</summary>
-/// <remarks>A <see cref="PutCommand"/> in the log: only the way to encode it differs.</remarks>
+/// <remarks>In the log, this is an ordinary <see cref="PutCommand"/>. Only the way it is encoded differs.</remarks>
 public readonly ref struct PutInPlace : IKvCommand
 {
     private readonly Memory<byte> _command;
@@ -12,8 +12,8 @@ public readonly ref struct PutInPlace : IKvCommand
     private readonly PutLease _lease;
 
     /// <summary>Creates a put.</summary>
-    /// <param name="command">A buffer with free space of <see cref="PutCommand.PrefixBytes"/>, followed by the value. It belongs to the command until that is
-    /// applied or refused.</param>
+    /// <param name="command">A buffer with free space of <see cref="PutCommand.PrefixBytes"/>, followed by the value. The command owns the buffer until the
+    /// command is applied or refused.</param>
     /// <param name="key">The key.</param>
     /// <param name="condition">The condition for the put.</param>
     /// <param name="wantsPrevious">True if the result should contain the previous item.</param>

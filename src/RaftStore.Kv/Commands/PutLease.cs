@@ -5,10 +5,10 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>The lease of a key that is put: none, the one that it has, an existing one, or a new one for this key alone.</summary>
+/// <summary>The lease that a put gives its key: none, the key's current lease, an existing lease, or a new lease for this key alone.</summary>
 public readonly record struct PutLease
 {
-    /// <summary>The key has no lease. If it had one, it is detached from it.</summary>
+    /// <summary>No lease. The key is detached from its current lease, if any.</summary>
     public static readonly PutLease None;
 
     /// <summary>The key's current lease.</summary>
@@ -29,7 +29,7 @@ public readonly record struct PutLease
 
     internal int EncodedBytes => Kind == PutLeaseKind.None ? 0 : sizeof(long);
 
-    /// <summary>True if a command may contain it.</summary>
+    /// <summary>True if a command may contain this value.</summary>
     internal bool IsWellFormed => Kind switch
     {
         PutLeaseKind.Existing => Number != 0,
@@ -40,22 +40,21 @@ public readonly record struct PutLease
     /// <summary>The existing lease with that id, which must not be 0.</summary>
     public static PutLease Of(long id) => new(PutLeaseKind.Existing, id);
 
-    /// <summary>A new lease, which ends this many milliseconds after the put. It is removed with the key, and when the key is put again.</summary>
+    /// <summary>A new lease that expires this many milliseconds after the put. The lease is removed when the key is deleted or put again.</summary>
     public static PutLease WithTtl(long ttlMs) => new(PutLeaseKind.New, ttlMs);
 
-    /// <summary>The lease that a command contains.</summary>
     internal static PutLease Read(PutLeaseKind kind, long number) => new(kind, number);
 
     /// <summary>True if the key moves to an existing lease.</summary>
     internal bool IsMove(VersionedKey was) => Kind == PutLeaseKind.Existing && was.Live?.Stamp.Lease != Number;
 
-    /// <summary>Whether the caller may attach a key to this lease. It must be allowed to renew the lease, because the new key could stop others from doing
-    /// so.</summary>
+    /// <summary>Whether the caller may attach a key to this lease. The caller must be allowed to renew the lease, because the new key could stop other users
+    /// from renewing it.</summary>
     internal bool IsAllowed(AccountPermissions permissions, KvState state) =>
         Kind != PutLeaseKind.Existing || state.MayControlLease(Number, permissions);
 
     /// <summary>Whether the key can have this lease.</summary>
-    /// <returns>Why not, or <see cref="KvStatus.Done"/>.</returns>
+    /// <returns>The reason to refuse the put, or <see cref="KvStatus.Done"/>.</returns>
     internal KvStatus Check(KvState state, VersionedKey was)
     {
         if (!IsMove(was))
@@ -73,13 +72,12 @@ public readonly record struct PutLease
 
     /// <summary>How many leases the put adds to the account: 0 or 1. A key's new single-key lease replaces its old one.</summary>
     /// <param name="leases">All leases.</param>
-    /// <param name="account">Who puts the key.</param>
-    /// <param name="was">The key before.</param>
+    /// <param name="account">The account that puts the key.</param>
+    /// <param name="was">The key's state before the put.</param>
     internal int More(LeaseTable leases, long account, VersionedKey was) =>
         IsNew && !(leases.Find(was.Live?.Stamp.Lease ?? 0) is { IsSingleKey: true } old && old.Owner == account) ? 1 : 0;
 
-    /// <summary>Creates the lease if it is a new one.</summary>
-    /// <returns>The id; 0 for none.</returns>
+    /// <summary>Returns the id of the key's lease after the put, or 0 for none. A new lease is created first.</summary>
     internal long Take(KvState state, VersionedKey was) => Kind switch
     {
         PutLeaseKind.New => GrantLeaseCommand.Grant(state, id: 0, Number, isSingleKey: true).Id,
@@ -88,7 +86,7 @@ public readonly record struct PutLease
     };
 }
 
-/// <summary>The lease of a key that is put, as a command contains it.</summary>
+/// <summary>How a put command specifies its key's lease.</summary>
 internal enum PutLeaseKind
 {
     /// <summary>None.</summary>

@@ -3,9 +3,9 @@ using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Reads the keys of a range, inside a transaction: it sees the writes before it, unless it reads an older revision.</summary>
-/// <remarks>Its result has a part for each item. Its number of deleted keys is the number of keys in the range, and its version is 1 if the limit left out
-/// some items. Or it has none of these, but a <see cref="KvResult.Deferred"/>. <see cref="RangeQueryCodec"/> shows its bytes.</remarks>
+/// <summary>Reads a range inside a transaction. The read sees the transaction's earlier writes, unless it asks for an older revision.</summary>
+/// <remarks>The result has a part for each item. Its <c>Deleted</c> is the number of keys in the range, and its <c>Version</c> is 1 if the limit left out
+/// items. A deferred result has only a <see cref="KvResult.Deferred"/>. <see cref="RangeQueryCodec"/> shows the command's bytes.</remarks>
 internal readonly ref struct ReadRangeCommand : ICommand<ReadRangeCommand>
 {
     private ReadRangeCommand(RangeQuery query) => Query = query;

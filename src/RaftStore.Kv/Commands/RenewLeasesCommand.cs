@@ -3,7 +3,7 @@ using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Renews leases. Its result has a part for each, in the same order.</summary>
+/// <summary>Renews leases. The result has a part for each lease, in the same order.</summary>
 /// <param name="Ids">The leases' ids, from 1 to <see cref="MaxCount"/> of them.</param>
 /// <remarks>
 /// <code>

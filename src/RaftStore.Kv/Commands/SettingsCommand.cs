@@ -4,7 +4,7 @@ using RaftStore.Kv.State;
 namespace RaftStore.Kv.Commands;
 
 /// <summary>Changes one or more of the cluster's settings atomically. It creates no revision and takes effect with the next entry. If the new limits are
-/// exceeded, by history for example, the excess is dropped in the usual slices.</summary>
+/// exceeded, by history for example, the excess is dropped gradually, as usual.</summary>
 /// <remarks>
 /// <code>
 ///  0  kind 5, format 1, flags 0, condition 0
@@ -41,7 +41,7 @@ public readonly ref struct SettingsCommand : ICommand<SettingsCommand>, IKvComma
     /// <inheritdoc/>
     public int ValueBytes => 0;
 
-    /// <summary>Ids and values, laid out as above.</summary>
+    /// <summary>The encoded ids and values, in the layout that this type's remarks show.</summary>
     internal ReadOnlySpan<byte> Changes { get; }
 
     /// <inheritdoc/>
@@ -76,7 +76,7 @@ public readonly ref struct SettingsCommand : ICommand<SettingsCommand>, IKvComma
 
     static string? ICommand<SettingsCommand>.Read(ReadOnlySpan<byte> bytes, out SettingsCommand command) => Read(bytes, out command);
 
-    /// <remarks>The leader proposes an automatic setting without an account. No API passes one on.</remarks>
+    /// <remarks>The leader proposes an automatic setting without an account. No API lets a client change an automatic setting.</remarks>
     bool ICommand<SettingsCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => permissions.Admin.HasFlag(AdminPermissions.Settings)
         || (Changes.Length == ChangeBytes && KvSetting.Find(ReadChange(Changes).Id)!.IsAutomatic);
 
@@ -94,7 +94,7 @@ public readonly ref struct SettingsCommand : ICommand<SettingsCommand>, IKvComma
         return entry.Unchanged(KvStatus.Done);
     }
 
-    /// <summary>Returns these limits with the changes applied.</summary>
+    /// <summary>Returns the given limits with the changes applied.</summary>
     internal KvLimits ApplyTo(KvLimits limits)
     {
         for (ReadOnlySpan<byte> rest = Changes; !rest.IsEmpty; rest = rest[ChangeBytes..])
@@ -114,7 +114,7 @@ public readonly ref struct SettingsCommand : ICommand<SettingsCommand>, IKvComma
         BinaryPrimitives.WriteInt32LittleEndian(target[CountAt..], changes);
     }
 
-    // A command that passes leads to the same limits on every node.
+    // A command that passes this validation produces the same limits on every node.
     private static string? Read(ReadOnlySpan<byte> bytes, out SettingsCommand command)
     {
         command = default;

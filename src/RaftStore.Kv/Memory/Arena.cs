@@ -1,15 +1,15 @@
 namespace RaftStore.Kv.Memory;
 
 /// <summary>Log-structured memory for records of any length (Rumble, Kejriwal and Ousterhout, FAST 2014). Not thread-safe.</summary>
-/// <remarks>Records are appended to segments. A segment goes back to the operating system once all its records are free. To empty a sparse one, the owner
+/// <remarks>Records are appended to segments. A segment goes back to the operating system once all its records are free. To empty a sparse segment, the owner
 /// moves the records that <see cref="NextToMove"/> names. So the waste is bounded however the lengths of records change.
 /// <para>A record is an i32 length, inverted once it is free, and that many bytes. Its address is the segment's number and the offset in it.</para></remarks>
-/// <param name="segmentBytes">The size of a segment, at most <see cref="DefaultSegmentBytes"/>. A record of more than an eighth gets its own.</param>
+/// <param name="segmentBytes">The size of a segment, at most <see cref="DefaultSegmentBytes"/>. A record above 1/8 of this gets its own segment.</param>
 internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDisposable
 {
     internal const int DefaultSegmentBytes = 1 << OffsetBits;
 
-    /// <summary>Fills a freed record, so that a stale span cannot pass for data.</summary>
+    /// <summary>The byte that overwrites a freed record, so that a stale span cannot be mistaken for data.</summary>
     internal const byte Poison = 0xDD;
 
     private const int OffsetBits = 21;
@@ -24,14 +24,14 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
     private Segment? _emptying;
     private int _emptyingOffset;
 
-    /// <summary>Bytes written to the current segments, freed records included: about what is resident.</summary>
+    /// <summary>Bytes written to the current segments, including freed records. This approximates the resident memory.</summary>
     internal long UsedBytes { get; private set; }
 
     /// <summary>Bytes of the records that are not free.</summary>
     internal long LiveBytes { get; private set; }
 
     /// <summary>The record at an address; valid until it is freed or moved.</summary>
-    /// <exception cref="KvInvariantException">There is none.</exception>
+    /// <exception cref="KvInvariantException">There is no record at the address.</exception>
     internal Span<byte> this[long address]
     {
         get
@@ -52,7 +52,6 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
     /// <returns>Its address, below 2^43.</returns>
     internal long Allocate(int length) => Allocate(length, ref _headForNew);
 
-    /// <summary>Frees a record.</summary>
     internal void Free(long address)
     {
         Span<byte> record = this[address];
@@ -66,11 +65,11 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
         }
     }
 
-    /// <summary>True if freed records take more than this share of the live ones, besides a few segments.</summary>
-    /// <param name="divisor">The share is one in this many.</param>
+    /// <summary>True if freed records take more than a fraction of the live bytes, plus a few segments.</summary>
+    /// <param name="divisor">The fraction is 1 / divisor.</param>
     internal bool IsFragmented(int divisor) => _emptying is not null || UsedBytes - LiveBytes > (LiveBytes / divisor) + (3L * segmentBytes);
 
-    /// <summary>The next live record of the sparsest segment. Only while <see cref="IsFragmented"/>.</summary>
+    /// <summary>The next live record of the sparsest segment. Call it only while <see cref="IsFragmented"/> is true.</summary>
     internal long NextToMove()
     {
         if (_emptying is null)

@@ -5,9 +5,9 @@ using System.Runtime.Intrinsics.X86;
 namespace RaftStore.Kv.Memory;
 
 /// <summary>A block of memory outside the garbage-collected heap. It is the state machine's only unsafe code: every access is checked against the block's
-/// bounds, and a disposed block has none.</summary>
-/// <remarks>On Linux it is an anonymous mapping, because <c>munmap</c> gives memory back at once, and <c>free</c> may keep it. A page becomes resident when
-/// it is first written.</remarks>
+/// bounds, and a disposed block has length 0.</summary>
+/// <remarks>On Linux it is an anonymous mapping, because <c>munmap</c> gives memory back at once, and <c>free</c> may keep it. A page becomes resident when it
+/// is first written.</remarks>
 internal sealed unsafe partial class NativeSegment : IDisposable
 {
     private const int ReadWrite = 0x1 | 0x2;
@@ -18,7 +18,7 @@ internal sealed unsafe partial class NativeSegment : IDisposable
     private byte* _start;
 
     /// <summary>Allocates a block with unspecified contents.</summary>
-    /// <exception cref="InsufficientMemoryException">The operating system refuses.</exception>
+    /// <exception cref="InsufficientMemoryException">The operating system refused the allocation.</exception>
     internal NativeSegment(int length)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(length);
@@ -44,7 +44,7 @@ internal sealed unsafe partial class NativeSegment : IDisposable
     /// <summary>Asks an x86 processor to load three cache lines. This is only a hint, which cannot fault.</summary>
     internal void Prefetch(int offset) => Prefetch(_start + offset, 3 * CacheLineBytes);
 
-    /// <summary>The same for the first bytes of an object. If the garbage collector moves it meanwhile, the hint is merely useless.</summary>
+    /// <summary>Prefetches the first bytes of an object. If the garbage collector moves the object meanwhile, the hint is merely useless.</summary>
     internal static void Prefetch(object target, int bytes) => Prefetch((byte*)Unsafe.As<object, nint>(ref target), bytes);
 
     /// <summary>Asks Linux for transparent huge pages. They save page faults and TLB misses, and make the whole block resident at once.</summary>

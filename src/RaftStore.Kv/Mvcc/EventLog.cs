@@ -1,6 +1,6 @@
 namespace RaftStore.Kv.Mvcc;
 
-/// <summary>The addresses of the versions in history, in the order of their changes. An event keeps its position for as long as the log has it. Not
+/// <summary>The addresses of the versions in history, in the order of their changes. An event keeps its position until it is removed. Not
 /// thread-safe.</summary>
 /// <remarks>It grows in chunks, because doubling an array of millions of events would stop the apply thread.</remarks>
 internal sealed class EventLog

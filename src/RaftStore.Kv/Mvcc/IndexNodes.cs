@@ -25,7 +25,7 @@ internal readonly struct Slot(long address, SlotState state)
 
     internal SlotState State => (SlotState)(_bits & 3);
 
-    /// <summary>1 if it is live, otherwise 0.</summary>
+    /// <summary>1 if the slot is live, otherwise 0.</summary>
     internal int LiveCount => (int)(_bits & (long)SlotState.Live);
 }
 
@@ -35,7 +35,7 @@ internal abstract class IndexNode
     /// <summary>The most slots of a leaf, or children of an inner node.</summary>
     internal const int Capacity = 128;
 
-    /// <summary>About where the fields of this class end in an object, in bytes.</summary>
+    /// <summary>The approximate offset at which this class's fields end within the object, in bytes.</summary>
     internal const int HeadBytes = (Capacity * sizeof(uint)) + 96;
 
     private KeyHeads _heads = new();
@@ -60,20 +60,20 @@ internal abstract class IndexNode
     /// <summary>The first or the last leaf of this subtree.</summary>
     internal LeafNode Edge(bool isFirst) => this is InnerNode inner ? inner.Children[isFirst ? 0 : ^1].Edge(isFirst) : (LeafNode)this;
 
-    /// <summary>True if every version below it had ended as of a change, so that a reader can skip it.</summary>
+    /// <summary>True if every version in this subtree was superseded or deleted as of the change, so that a reader can skip the subtree.</summary>
     internal bool IsEmptyAsOf(ChangeId id) => LiveKeys == 0 && !ChangeId.EndOf(LastRevision).IsAfter(id);
 
-    /// <summary>Computes both counts from its slots or children.</summary>
+    /// <summary>Recomputes <c>Versions</c> and <c>LiveKeys</c> from the node's slots or children.</summary>
     internal abstract void Recount();
 
-    /// <summary>Starts to load what a search reads beyond the first <see cref="HeadBytes"/>.</summary>
+    /// <summary>Prefetches the data that a search reads beyond the node's first <see cref="HeadBytes"/>.</summary>
     internal abstract void PrefetchParts();
 }
 
 /// <summary>A leaf: slots in order, with no reference that the garbage collector would have to follow.</summary>
 internal sealed class LeafNode : IndexNode
 {
-    /// <summary>What a leaf takes in memory with its separator and its place in its parent, in bytes.</summary>
+    /// <summary>The memory of a leaf in bytes, including its separator and its entry in the parent.</summary>
     internal const int Bytes = (Capacity * (sizeof(long) + sizeof(uint))) + 224;
 
     private SlotArray _slots;
@@ -107,7 +107,7 @@ internal sealed class LeafNode : IndexNode
         return live;
     }
 
-    /// <summary>Replaces some slots, from a position on, with others.</summary>
+    /// <summary>Removes slots at a position, and inserts the added slots there.</summary>
     internal void Splice(int position, int removed, params ReadOnlySpan<Slot> added)
     {
         Span<Slot> all = _slots;
@@ -123,14 +123,14 @@ internal sealed class LeafNode : IndexNode
     }
 }
 
-/// <summary>A node above the leaves. Separator i is above every version of child i, and above none of child i + 1.</summary>
+/// <summary>A node above the leaves. Separator i is greater than every version in child i, and at most every version in child i + 1.</summary>
 internal sealed class InnerNode : IndexNode
 {
     internal override int Count => Children.Count;
 
     internal List<IndexNode> Children { get; } = [];
 
-    /// <summary>Usually the shortest prefix that separates two keys. Between two versions of one key, the whole key and a change id.</summary>
+    /// <summary>A separator is usually the shortest prefix that separates two keys. Within one key's versions, it is the whole key and a change id.</summary>
     internal List<(byte[] Key, ChangeId Id)> Separators { get; } = [];
 
     internal override void PrefetchParts()
@@ -169,7 +169,7 @@ internal sealed class InnerNode : IndexNode
 /// <summary>A position in the index: before a slot, or at the end of a leaf. Valid until a slot is added or removed.</summary>
 internal readonly record struct IndexCursor(LeafNode Leaf, int Position)
 {
-    /// <summary>The same position, before a slot unless it is the end of the index.</summary>
+    /// <summary>The same position, moved to the start of the next leaf if it is at the end of a leaf other than the last.</summary>
     internal IndexCursor Normalized => Position == Leaf.Count && Leaf.Next is { } next ? new(next, 0) : this;
 
     /// <summary>False at the end of a leaf.</summary>

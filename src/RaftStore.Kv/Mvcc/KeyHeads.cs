@@ -4,7 +4,7 @@ using RaftStore.Kv.Memory;
 namespace RaftStore.Kv.Mvcc;
 
 /// <summary>Abbreviated keys for the entries of one node: their common prefix, and the next four bytes of each (Graefe and Larson, "B-tree indexes and CPU
-/// caches", ICDE 2001). A search reads a whole key, which costs a cache miss, only where these are equal.</summary>
+/// caches", ICDE 2001). A search reads a whole key, which costs a cache miss, only if the abbreviations are equal.</summary>
 internal struct KeyHeads()
 {
     private byte[] _prefix = [];
@@ -14,7 +14,7 @@ internal struct KeyHeads()
     /// <summary>True if all heads begin with the same two bytes, which then belong in the prefix.</summary>
     internal readonly bool IsPrefixTooShort => (_heads[0] ^ _heads[_count - 1]) <= ushort.MaxValue;
 
-    /// <summary>The entries that need a full comparison with the key. All before them are smaller, and all after them larger.</summary>
+    /// <summary>The entries that need a full comparison with the key. Earlier entries are smaller than the key, and later entries are larger.</summary>
     internal readonly (int Start, int End) Narrow(ReadOnlySpan<byte> key)
     {
         if (!key.StartsWith(_prefix))
@@ -30,7 +30,7 @@ internal struct KeyHeads()
 
     internal readonly void PrefetchPrefix() => NativeSegment.Prefetch(_prefix, 1);
 
-    /// <summary>False if an entry certainly has another key.</summary>
+    /// <summary>False if the entry at this position certainly has a different key.</summary>
     internal readonly bool MayEqual(int position, ReadOnlySpan<byte> key) => key.Length >= _prefix.Length && _heads[position] == HeadOf(key);
 
     /// <summary>Clears the entries, and sets the prefix for keys from <paramref name="first"/> to <paramref name="last"/>.</summary>

@@ -2,15 +2,15 @@ using RaftStore.Kv.Memory;
 
 namespace RaftStore.Kv.Mvcc;
 
-/// <summary>The position of a change in history, like etcd's main and sub revision. To read "as of" one is to see it and all earlier changes.</summary>
+/// <summary>The position of a change in history, like etcd's main and sub revision. A read "as of" a change sees it and all earlier changes.</summary>
 /// <param name="Revision">The revision that made the change.</param>
-/// <param name="Ordinal">How many changes that revision made before it. Always 0 before rules version 3, where a revision is ordered by key.</param>
+/// <param name="Ordinal">The change's number within its revision, from 0. Always 0 before rules version 3, which order a revision by key.</param>
 internal readonly record struct ChangeId(long Revision, int Ordinal) : IComparable<ChangeId>
 {
-    /// <summary>After every change.</summary>
+    /// <summary>An id that sorts after every change.</summary>
     internal static readonly ChangeId Latest = EndOf(long.MaxValue);
 
-    /// <summary>After every change of a revision.</summary>
+    /// <summary>An id that sorts after every change of a revision.</summary>
     internal static ChangeId EndOf(long revision) => new(revision, int.MaxValue);
 
     /// <inheritdoc/>
@@ -43,7 +43,7 @@ internal readonly record struct VersionStamp(long CreateRevision, long ModRevisi
 /// 4  varints: mod revision, ordinal, cluster time, version, mod revision - create revision (0 in a tombstone), lease
 ///    the key and the value; in a tombstone, the i64 address of the version that it deletes
 /// </code>
-/// A tombstone shares the key of that version, so deleting takes little memory whatever the key. Both are reclaimed together.
+/// A tombstone shares the deleted version's key, so deleting takes little memory however long the key is. Both are reclaimed together.
 /// </remarks>
 internal readonly struct KeyVersion
 {
@@ -76,7 +76,7 @@ internal readonly struct KeyVersion
 
     internal ReadOnlySpan<byte> Value => AsSpan().Value;
 
-    /// <summary>Bytes of its key and value.</summary>
+    /// <summary>The bytes of the version's key and value.</summary>
     internal int StoredBytes => AsSpan().Length;
 
     internal long CreateRevision => Stamp.CreateRevision;
@@ -94,7 +94,6 @@ internal readonly struct KeyVersion
         set => BinaryPrimitives.WriteInt64LittleEndian(_arena[Address][^sizeof(long)..], value);
     }
 
-    /// <summary>Writes a version.</summary>
     internal static KeyVersion Create(Arena arena, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in VersionStamp stamp)
     {
         KvInvariant.Check(key.Length is > 0 and <= HardLimits.MaxKeyBytes && !stamp.IsTombstone, "a version has an impossible key or stamp");
@@ -135,7 +134,7 @@ internal readonly struct KeyVersion
         return new KvItemSpan(stored, IsTombstone ? stored.Length : KeyBytesOf(record), Stamp, isCompressed);
     }
 
-    /// <summary>A copy that stays valid.</summary>
+    /// <summary>Copies the version, so that the result stays valid after memory is reclaimed.</summary>
     internal KvItem ToItem() => AsSpan().ToItem();
 
     private static int KeyBytesOf(ReadOnlySpan<byte> record) => BinaryPrimitives.ReadInt32LittleEndian(record) & (CompressedFlag - 1);

@@ -1,6 +1,6 @@
 namespace RaftStore.Kv.Mvcc;
 
-/// <summary>Looks at an item in the store's memory. It runs under the store's read lock, so it must be quick, and must not read the store itself.</summary>
+/// <summary>Inspects an item in the store's memory. It runs under the store's read lock, so it must be quick, and must not read the store itself.</summary>
 /// <returns>False to stop before this item.</returns>
 public delegate bool ItemVisitor(in KvItemSpan item);
 
@@ -42,7 +42,7 @@ public readonly ref struct KvItemSpan
     /// <summary>How often the key was written since its creation; 0 after a deletion.</summary>
     public long Version => Stamp.Version;
 
-    /// <summary>The key's lease, or the one whose expiry deleted it; 0 for none.</summary>
+    /// <summary>The key's lease, or the lease whose expiry deleted the key; 0 for none.</summary>
     public long Lease => Stamp.Lease;
 
     internal VersionStamp Stamp { get; }

@@ -1,7 +1,7 @@
 namespace RaftStore.Kv.Mvcc;
 
 /// <summary>Reads the items of a <see cref="RangeQuery"/> a few at a time, so that a long response needs little memory. Not thread-safe.</summary>
-/// <remarks>Every method throws <see cref="RevisionCompactedException"/> if versions that it needs are gone.</remarks>
+/// <remarks>Every method throws <see cref="RevisionCompactedException"/> if the versions to read have been reclaimed.</remarks>
 public sealed class RangeCursor
 {
     /// <summary>What an item takes in memory while it is sorted, besides its key and value, in bytes.</summary>
@@ -14,7 +14,7 @@ public sealed class RangeCursor
     private List<(byte[] KeyAndValue, int KeyBytes, VersionStamp Stamp)>? _sorted;
     private int _taken;
 
-    /// <param name="asOf">What to read if the query names no revision.</param>
+    /// <param name="asOf">The change as of which to read if the query names no revision.</param>
     /// <param name="onProgress">Called before each batch of keys; null for the apply thread.</param>
     internal RangeCursor(VersionStore store, RangeQuery query, ChangeId asOf, Action? onProgress = null)
     {
@@ -26,7 +26,7 @@ public sealed class RangeCursor
     /// <summary>The query that this cursor reads.</summary>
     public RangeQuery Query { get; }
 
-    /// <summary>After the last item: true if <see cref="RangeQuery.Limit"/> left out some.</summary>
+    /// <summary>True if <see cref="RangeQuery.Limit"/> left out items. Valid after the last item has been read.</summary>
     public bool More { get; private set; }
 
     /// <summary>Keys to leave out; null for none.</summary>
@@ -36,13 +36,13 @@ public sealed class RangeCursor
 
     private int Limit => Query.Limit == 0 ? int.MaxValue : Query.Limit;
 
-    /// <summary>Sorting keeps this many items before it drops those beyond the limit.</summary>
+    /// <summary>Sorting buffers this many items before it discards the items beyond the limit.</summary>
     private long MaxSortedItems => (2L * Limit) + 2;
 
     /// <summary>The number of keys in the range, ignoring the query's limit and filters.</summary>
     public long Count() => _store.Count(Query.Range, _asOf);
 
-    /// <summary>The most memory that reading will keep, in bytes: 0 in the order of keys. For any other order, this reads the range once.</summary>
+    /// <summary>The most memory that sorting will hold, in bytes; 0 for key order. For any other order, this method reads the range once.</summary>
     public long MeasureSorting()
     {
         if (!IsSorted)
@@ -61,7 +61,7 @@ public sealed class RangeCursor
     }
 
     /// <summary>Passes the remaining items to a visitor.</summary>
-    /// <returns>True after the last one. False if the visitor declined one; the next call begins with it.</returns>
+    /// <returns>True after the last item. False if the visitor declined an item; the next call begins with that item.</returns>
     public bool Visit(ItemVisitor visitor)
     {
         if (Query.CountOnly || More)
@@ -152,7 +152,7 @@ public sealed class RangeCursor
 
     private KvItemSpan ToSort(in KvItemSpan item) => Query.KeysOnly && Query.Order != ItemOrder.Value ? item.WithoutValue() : item;
 
-    /// <summary>The first items in the query's order, and one beyond its limit.</summary>
+    /// <summary>The first items in the query's order: as many as the limit allows, plus one.</summary>
     private List<(byte[], int, VersionStamp)> Sort()
     {
         List<(byte[], int, VersionStamp)> items = [];

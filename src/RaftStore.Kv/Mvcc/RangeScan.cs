@@ -4,7 +4,7 @@ namespace RaftStore.Kv.Mvcc;
 /// <param name="isReverse">True to start with the last key.</param>
 internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asOf, bool isReverse = false)
 {
-    /// <summary>A batch that takes about as long as writing one version.</summary>
+    /// <summary>The number of keys that can be scanned in about the time of writing one version.</summary>
     internal const int KeysPerStep = 32;
 
     /// <summary>A batch also ends after this many bytes of keys and values.</summary>
@@ -13,7 +13,7 @@ internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asO
     private IndexCursor _position;
     private long _generation = -1;
 
-    // The last key that was passed, to find the position again.
+    // The last key scanned, from which the scan finds its position again.
     private byte[] _lastKey = [];
     private int _lastKeyBytes;
 
@@ -22,8 +22,8 @@ internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asO
 
     /// <summary>Passes the next few keys to a visitor, under the read lock.</summary>
     /// <param name="maxKeys">How many keys to look at, including keys that did not exist at that change.</param>
-    /// <returns>False if the visitor declined a key. The next call begins with it.</returns>
-    /// <exception cref="RevisionCompactedException">Versions that it needs are gone.</exception>
+    /// <returns>False if the visitor declined a key. The next call begins with that key.</returns>
+    /// <exception cref="RevisionCompactedException">The versions to read have been reclaimed.</exception>
     internal bool VisitBatch(ItemVisitor visitor, int maxKeys = VersionStore.ReadBatch)
     {
         using StoreLock.Scope scope = store.EnterRead(asOf);
@@ -40,7 +40,7 @@ internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asO
                 break;
             }
 
-            // A subtree in which every version had ended by then is passed in one step, up to its last key.
+            // If a subtree has no live version as of the change, skip to its last key in one step.
             for (IndexNode? node = at.Leaf; node?.IsEmptyAsOf(asOf) == true; node = node.Parent)
             {
                 LeafNode edge = node.Edge(isFirst: isReverse);
@@ -69,7 +69,7 @@ internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asO
         return count;
     }
 
-    /// <summary>Passes the key that has a version at a position.</summary>
+    /// <summary>Visits the key whose version is at this position, and advances past the key.</summary>
     private bool TryPass(IndexCursor at, ItemVisitor visitor, ref long bytes)
     {
         store.Index.PrefetchAfter(at);

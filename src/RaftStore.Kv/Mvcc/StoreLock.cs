@@ -9,7 +9,7 @@ internal sealed class StoreLock
     /// <summary>The lock prefers its writer. After this many turns in a row, the writer lets waiting readers go first.</summary>
     private const int MaxWriterTurns = 16;
 
-    /// <summary>How often the writer yields for them at most.</summary>
+    /// <summary>The most times that the writer yields to waiting readers.</summary>
     private const int MaxYields = 20;
 
     private readonly ReaderWriterLockSlim _lock = new();

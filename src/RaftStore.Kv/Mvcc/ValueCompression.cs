@@ -3,19 +3,19 @@ using K4os.Compression.LZ4;
 
 namespace RaftStore.Kv.Mvcc;
 
-/// <summary>Compresses values in memory, each on its own: an i32 with the value's length, and an LZ4 block. The log, snapshots, hashes and the quota see
-/// only the original, so nodes need not compress alike.</summary>
+/// <summary>Compresses values in memory, each on its own: an i32 with the value's length, and an LZ4 block. The log, snapshots, hashes and the quota see only
+/// the original, so nodes may compress differently.</summary>
 internal static class ValueCompression
 {
-    /// <summary>Shorter values seldom repeat anything.</summary>
+    /// <summary>Shorter values are not compressed, because they seldom contain repetitions.</summary>
     internal const int MinValueBytes = 384;
 
     /// <summary>Longer values would hold the write lock for too long, and their copies would go to the large object heap.</summary>
     internal const int MaxValueBytes = 64 << 10;
 
-    /// <summary>The compressed form of a value; empty unless that saves an eighth.</summary>
+    /// <summary>The compressed form of a value; empty if compression saves less than an eighth.</summary>
     /// <param name="value">The value.</param>
-    /// <param name="buffer">At least as long as the value. The result lies in it.</param>
+    /// <param name="buffer">At least as long as the value. The result points into this buffer.</param>
     internal static ReadOnlySpan<byte> Compress(ReadOnlySpan<byte> value, Span<byte> buffer)
     {
         BinaryPrimitives.WriteInt32LittleEndian(buffer, value.Length);
@@ -23,10 +23,10 @@ internal static class ValueCompression
         return length > 0 ? buffer[..(sizeof(int) + length)] : [];
     }
 
-    /// <summary>The length of the original, in bytes.</summary>
+    /// <summary>The length of the uncompressed value, in bytes.</summary>
     internal static int LengthOf(ReadOnlySpan<byte> compressed) => BinaryPrimitives.ReadInt32LittleEndian(compressed);
 
-    /// <summary>Writes the original to the start of a buffer.</summary>
+    /// <summary>Writes the uncompressed value to the start of a buffer.</summary>
     /// <exception cref="KvInvariantException">The compressed form is damaged.</exception>
     internal static void Decompress(ReadOnlySpan<byte> compressed, Span<byte> target)
     {
@@ -34,8 +34,8 @@ internal static class ValueCompression
         KvInvariant.Check(LZ4Codec.Decode(compressed[sizeof(int)..], target[..length]) == length, "a compressed value in memory is damaged");
     }
 
-    /// <summary>Compares the original with other bytes, in byte order. It decodes no more than their length: one short transaction may compare every value
-    /// of the store many times.</summary>
+    /// <summary>Compares the uncompressed value with other bytes, in byte order. It decodes no more bytes than the operand has, because one short transaction
+    /// may compare every value of the store many times.</summary>
     /// <exception cref="KvInvariantException">The compressed form is damaged.</exception>
     internal static int Compare(ReadOnlySpan<byte> compressed, ReadOnlySpan<byte> other)
     {

@@ -8,7 +8,7 @@ namespace RaftStore.Kv.Mvcc;
 /// <remarks>A version takes twelve bytes here; its key stays in the arena. Only the root may be an empty leaf.</remarks>
 internal sealed class VersionIndex(Arena arena)
 {
-    /// <summary>A node with fewer entries is merged with a neighbour, if both together leave this many slots free.</summary>
+    /// <summary>A node with fewer entries than this is merged with a neighbour, if the merged node still has this many free slots.</summary>
     private const int MinCount = IndexNode.Capacity / 4;
 
     /// <summary>How many slots <see cref="SeekFrom"/> tries before it searches from the root.</summary>
@@ -49,8 +49,8 @@ internal sealed class VersionIndex(Arena arena)
         return SeekIn((LeafNode)node, key, id);
     }
 
-    /// <summary>The leaves where the next versions of these keys belong. It descends for all of them in step, so that their cache misses overlap (Chen and
-    /// others, "Improving hash join performance through prefetching", ICDE 2004).</summary>
+    /// <summary>The leaves where the next versions of these keys belong. The searches for all keys descend in lockstep, so that their cache misses overlap
+    /// (Chen and others, "Improving hash join performance through prefetching", ICDE 2004).</summary>
     internal IndexNode[] FindLeaves(ReadOnlyMemory<byte>[] keys)
     {
         IndexNode[] nodes = new IndexNode[keys.Length];
@@ -84,7 +84,7 @@ internal sealed class VersionIndex(Arena arena)
         return new IndexCursor(leaf, low);
     }
 
-    /// <summary>The normalized <see cref="Seek"/>, for a position at or after a normalized cursor, and probably close to it.</summary>
+    /// <summary>Like <see cref="Seek"/>, but normalized, and faster for a nearby target. The target must be at or after the normalized cursor.</summary>
     internal IndexCursor SeekFrom(IndexCursor from, ReadOnlySpan<byte> key, ChangeId id)
     {
         for (int i = 0; i < NearSlots; i++, from = from.Next)
@@ -98,7 +98,7 @@ internal sealed class VersionIndex(Arena arena)
         return Seek(key, id).Normalized;
     }
 
-    /// <summary>Starts to load the version that a forward scan reaches a few steps after a position.</summary>
+    /// <summary>Prefetches the version that a forward scan reaches a few steps after a position.</summary>
     internal void PrefetchAfter(IndexCursor at)
     {
         int ahead = at.Position + PrefetchSlots;
@@ -119,13 +119,13 @@ internal sealed class VersionIndex(Arena arena)
         Generation++;
         if (leaf.Count == IndexNode.Capacity)
         {
-            // Keys that arrive in order never return to the left half, so it stays nearly full.
+            // If keys arrive in order, the left node gets no more inserts, so leave it nearly full.
             Split(leaf, at.Position == leaf.Count - 1 ? leaf.Count / 8 * 7 : leaf.Count / 2);
         }
     }
 
     /// <summary>Changes a slot. Cursors stay valid.</summary>
-    /// <param name="revision">The revision that changes its state; 0 if it keeps it.</param>
+    /// <param name="revision">The revision that changes the slot's state; 0 if the state is unchanged.</param>
     internal static void Replace(IndexCursor at, Slot slot, long revision = 0)
     {
         AddToCounts(at.Leaf, 0, slot.LiveCount - at.Slot.LiveCount, revision);

@@ -3,9 +3,9 @@ using RaftStore.Kv.Memory;
 
 namespace RaftStore.Kv.Mvcc;
 
-/// <summary>A key's newest version, and the position for its next one. Valid until the store changes.</summary>
-/// <param name="After">The position after its versions.</param>
-/// <param name="Newest">A tombstone if the key was deleted and that is not reclaimed yet; null if the store has no version.</param>
+/// <summary>A key's newest version, and the position for its next version. Valid until the store changes.</summary>
+/// <param name="After">The position after the key's versions.</param>
+/// <param name="Newest">A tombstone if the key was deleted but not yet reclaimed; null if the store has no version of the key.</param>
 internal readonly record struct VersionedKey(IndexCursor After, KeyVersion? Newest)
 {
     /// <summary>True if the key exists.</summary>
@@ -16,8 +16,8 @@ internal readonly record struct VersionedKey(IndexCursor After, KeyVersion? Newe
 }
 
 /// <summary>The storage engine: all versions of all keys, in an arena, with an index by key and a log by revision (ADR 29).</summary>
-/// <remarks>One thread writes, holding <see cref="StoreLock.Write"/>. Others read a revision that is complete, holding <see cref="EnterRead"/>; they pass over
-/// newer versions. Nothing here is replicated state. The store holds every version of the state, and dropped versions until they are reclaimed.</remarks>
+/// <remarks>One thread writes, holding <see cref="StoreLock.Write"/>. Other threads read a complete revision, holding <see cref="EnterRead"/>; they skip newer
+/// versions. Nothing here is replicated state. The store holds every version of the state, and dropped versions until they are reclaimed.</remarks>
 internal sealed class VersionStore : IDisposable
 {
     /// <summary>How many keys or events a reader looks at before it releases the lock.</summary>
@@ -49,7 +49,7 @@ internal sealed class VersionStore : IDisposable
     /// <summary>The approximate resident memory, in bytes.</summary>
     internal long MemoryBytes => _arena.UsedBytes + Index.MemoryBytes + Events.MemoryBytes;
 
-    /// <summary>The part of that which is freed, in segments that still hold other versions. Other threads get an estimate.</summary>
+    /// <summary>The part of <c>MemoryBytes</c> that is freed, but lies in segments that still hold other versions. Other threads get an estimate.</summary>
     internal long FreedBytes => Math.Max(0, _arena.UsedBytes - _arena.LiveBytes);
 
     /// <summary>The version at an address.</summary>
@@ -59,7 +59,7 @@ internal sealed class VersionStore : IDisposable
     internal KeyVersion EventAt(long position) => this[Events[position]];
 
     /// <summary>Takes the read lock, for a read as of a change.</summary>
-    /// <exception cref="RevisionCompactedException">Versions that it needs are gone.</exception>
+    /// <exception cref="RevisionCompactedException">The versions to read have been reclaimed.</exception>
     internal StoreLock.Scope EnterRead(ChangeId asOf)
     {
         StoreLock.Scope scope = Lock.Read();
@@ -74,10 +74,10 @@ internal sealed class VersionStore : IDisposable
 
     /// <summary>Looks up a key, to write it.</summary>
     /// <param name="key">The key.</param>
-    /// <param name="likelyLeaf">Any node that the index has or had; see <see cref="VersionIndex.FindLeaves"/>.</param>
+    /// <param name="likelyLeaf">A hint, which may be any current or former node of the index; see <see cref="VersionIndex.FindLeaves"/>.</param>
     internal VersionedKey Find(ReadOnlySpan<byte> key, IndexNode? likelyLeaf = null)
     {
-        // Between two slots of a leaf, a position is right however the leaf was found.
+        // A position between two slots of a leaf is correct even if the leaf was only a guess.
         IndexCursor after = likelyLeaf is LeafNode { Count: > 1 } leaf && Index.SeekIn(leaf, key, ChangeId.Latest) is { Position: > 0, HasSlot: true } inside
             ? inside : Index.Seek(key, ChangeId.Latest);
         return new VersionedKey(after, VersionBefore(after, key));
@@ -91,8 +91,8 @@ internal sealed class VersionStore : IDisposable
         => stamp.Version == 1 ? null : Find(key, stamp.Id with { Ordinal = stamp.Ordinal - 1 });
 
     /// <summary>Adds a key's next version.</summary>
-    /// <param name="was">The key's lookup.</param>
-    /// <param name="stamp">After that of the key's newest version. For a tombstone, the key must exist, and key and value are ignored.</param>
+    /// <param name="was">The result of <c>Find</c> for the key.</param>
+    /// <param name="stamp">Must be later than the key's newest version. For a tombstone, the key must exist, and key and value are ignored.</param>
     /// <param name="isEvent">False for a version from a snapshot that is older than history.</param>
     internal KeyVersion Append(in VersionedKey was, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in VersionStamp stamp, bool isEvent = true)
     {
@@ -115,7 +115,7 @@ internal sealed class VersionStore : IDisposable
     }
 
     /// <summary>The position of the first event after a change.</summary>
-    /// <param name="key">Orders the events with that very id; empty to pass them all.</param>
+    /// <param name="key">Among events with exactly this id, skips those up to this key; empty to skip them all.</param>
     internal long FindEventAfter(ChangeId id, ReadOnlySpan<byte> key = default)
     {
         long low = Events.Start;
@@ -130,9 +130,9 @@ internal sealed class VersionStore : IDisposable
         return low;
     }
 
-    /// <summary>How many keys a range had as of a change. It takes the lock itself.</summary>
-    /// <remarks>The nodes count the keys that exist now, and the events since then correct that. If there are more of those than versions in the range, it
-    /// reads the range instead.</remarks>
+    /// <summary>How many keys a range had as of a change. This method takes the read lock itself.</summary>
+    /// <remarks>The index counts the keys that exist now, and the method adjusts that count by the events since the change. If those events outnumber the
+    /// versions in the range, the method scans the range instead.</remarks>
     internal long Count(in KeyRange range, ChangeId asOf)
     {
         long count, first, position;
@@ -161,7 +161,7 @@ internal sealed class VersionStore : IDisposable
         return position < 0 ? new RangeScan(this, range, asOf).CountRest() : count;
     }
 
-    /// <summary>Says that the next events may come in any order, but must end up ordered by key.</summary>
+    /// <summary>Marks the start of events that may be appended in any order, and that <c>EndUnsorted</c> sorts by key.</summary>
     internal void BeginUnsorted() => _unsortedFrom = Math.Min(_unsortedFrom, Events.End);
 
     /// <summary>Sorts the events since <see cref="BeginUnsorted"/>, if that was called.</summary>
@@ -186,7 +186,7 @@ internal sealed class VersionStore : IDisposable
     }
 
     /// <summary>Ends the loading of a snapshot, which has appended its events in the order of their keys.</summary>
-    /// <param name="droppedRevision">History begins after it.</param>
+    /// <param name="droppedRevision">History begins after this revision.</param>
     internal void EndLoading(long droppedRevision)
     {
         ReclaimedRevision = droppedRevision;
@@ -215,7 +215,7 @@ internal sealed class VersionStore : IDisposable
     /// <summary>True if there are events before a revision.</summary>
     internal bool HasEventsBefore(long revision) => Events.Start < Events.End && EventAt(Events.Start).ModRevision < revision;
 
-    /// <summary>Removes the oldest event, and frees the version that it replaced. A tombstone goes with it.</summary>
+    /// <summary>Removes the oldest event, and frees the version that it replaced. If the event is a tombstone, the tombstone is freed too.</summary>
     internal void ReclaimOldestEvent()
     {
         KeyVersion oldest = EventAt(Events.Start);
@@ -236,7 +236,7 @@ internal sealed class VersionStore : IDisposable
     /// <inheritdoc cref="Arena.IsFragmented"/>
     internal bool IsFragmented(int divisor) => _arena.IsFragmented(divisor);
 
-    /// <summary>Moves one version out of a sparse segment. Only while <see cref="IsFragmented"/>.</summary>
+    /// <summary>Moves one version out of a sparse segment. Call it only while <see cref="IsFragmented"/> is true.</summary>
     internal void MoveOneVersion()
     {
         KeyVersion version = this[_arena.NextToMove()];
@@ -255,7 +255,7 @@ internal sealed class VersionStore : IDisposable
         }
     }
 
-    /// <summary>Frees all memory. Every later read fails as compacted.</summary>
+    /// <summary>Frees all memory. Every later read throws <c>RevisionCompactedException</c>.</summary>
     public void Dispose()
     {
         using StoreLock.Scope scope = Lock.Write();
@@ -263,7 +263,7 @@ internal sealed class VersionStore : IDisposable
         _arena.Dispose();
     }
 
-    /// <summary>The version before a position, if it is of that key.</summary>
+    /// <summary>The version before a position, if it belongs to the given key; otherwise null.</summary>
     internal KeyVersion? VersionBefore(IndexCursor position, ReadOnlySpan<byte> key)
         => position.Previous is { } at && at.Leaf.Heads.MayEqual(at.Position, key) && KeyVersion.KeyAt(_arena, at.Slot.Address).SequenceEqual(key)
             ? this[at.Slot.Address] : null;
@@ -283,7 +283,7 @@ internal sealed class VersionStore : IDisposable
         _arena.Free(slot.Address);
     }
 
-    /// <summary>How many more keys of a range some events created than deleted. It moves the position back to <paramref name="first"/>.</summary>
+    /// <summary>The keys created minus the keys deleted in a range, by the events from <paramref name="first"/> to the position, which it rewinds.</summary>
     private long CountCreated(in KeyRange range, ref long position, long first)
     {
         long created = 0;

@@ -5,7 +5,7 @@ using RaftStore.Kv.Snapshots;
 
 namespace RaftStore.Kv.Reads;
 
-/// <summary>Looks at a change in the store's memory, like an <see cref="ItemVisitor"/>.</summary>
+/// <summary>Inspects a change in the store's memory, like an <see cref="ItemVisitor"/>.</summary>
 /// <returns>False to stop before this change.</returns>
 public delegate bool ChangeVisitor(in KvChangeSpan change);
 
@@ -24,7 +24,7 @@ public readonly ref struct KvChangeSpan
     public KvItemSpan Item { get; }
 
     /// <summary>Looks up what the key held before the change's revision, as etcd does. O(log n).</summary>
-    /// <returns>False if the change created the key, or its revision did.</returns>
+    /// <returns>False if the change created the key, or if the key did not exist before that revision.</returns>
     public bool TryGetPrevious(out KvItemSpan previous)
     {
         KeyVersion? found = Item.Version == 1 ? null : _store.Find(Item.Key, ChangeId.EndOf(Item.ModRevision - 1));
@@ -33,9 +33,9 @@ public readonly ref struct KvChangeSpan
     }
 }
 
-/// <summary>A read scope: the keys and history of one <see cref="KvView"/>. Until it is disposed, compaction frees nothing that it can read. It returns copies.
-/// Not thread-safe.</summary>
-/// <remarks>A reader that keeps compacted versions for too long loses them (<see cref="ReaderKind"/>). Its methods then throw
+/// <summary>A read scope: the keys and history of one <see cref="KvView"/>. Until the reader is disposed, compaction frees nothing that the reader can read.
+/// The reader returns copies. Not thread-safe.</summary>
+/// <remarks>A reader that pins compacted versions for too long is expired (<see cref="ReaderKind"/>). Its methods then throw
 /// <see cref="RevisionCompactedException"/>; they never return wrong data. They throw <see cref="Auth.AccessDeniedException"/> for keys that the view's account
 /// may not read, and <see cref="ArgumentOutOfRangeException"/> for a revision that the view cannot read.</remarks>
 public sealed class KvReader : IDisposable
@@ -54,12 +54,12 @@ public sealed class KvReader : IDisposable
     /// <summary>The state that this reader reads.</summary>
     public KvView View { get; private set; }
 
-    /// <summary>The oldest revision whose changes it can list: the view's, or that of the reader that it continues.</summary>
+    /// <summary>The oldest revision whose changes this reader can list. It comes from the view, or from the reader that this reader continues.</summary>
     public long FirstChange { get; }
 
     internal ReaderKind Kind { get; }
 
-    /// <summary>Counts the checks at which this reader held compacted versions; see <see cref="ReaderRegistry"/>.</summary>
+    /// <summary>Grows with each check at which this reader pins compacted versions; see <see cref="ReaderRegistry"/>.</summary>
     internal int Strikes { get; set; }
 
     internal VersionStore Store => _isDisposed ? throw new ObjectDisposedException(nameof(KvReader)) : View.Versions;
@@ -73,7 +73,7 @@ public sealed class KvReader : IDisposable
 
     /// <inheritdoc cref="TryGet(ReadOnlySpan{byte}, long, out KvItem)"/>
     /// <param name="maxValueBytes">A longer value is left out of the item.</param>
-    /// <param name="valueBytes">The value's length, also if it is left out.</param>
+    /// <param name="valueBytes">The value's length, even if the value is left out.</param>
     public bool TryGet(ReadOnlySpan<byte> key, long revision, int maxValueBytes, out KvItem item, out int valueBytes)
     {
         using StoreLock.Scope scope = Enter(key, revision);
@@ -93,7 +93,7 @@ public sealed class KvReader : IDisposable
     }
 
     /// <summary>Begins to read a range. The cursor must not be used once this reader is disposed.</summary>
-    /// <param name="query">If it is a <see cref="KvResult.Deferred"/>, its revision may be compacted, as long as the versions are still in memory.</param>
+    /// <param name="query">A <see cref="KvResult.Deferred"/> query may read a compacted revision, as long as the versions are still in memory.</param>
     public RangeCursor Read(RangeQuery query)
     {
         View.Demand(query.Range);
@@ -107,7 +107,7 @@ public sealed class KvReader : IDisposable
     }
 
     /// <summary>Executes a transaction that only reads.</summary>
-    /// <exception cref="ArgumentException">It may write, or breaks a rule of transactions.</exception>
+    /// <exception cref="ArgumentException">The transaction can write, or is invalid.</exception>
     public KvResult Read(KvTransaction transaction)
     {
         string? error = TransactionPlan.Read(transaction.Encode(), out TransactionPlan plan);
@@ -118,7 +118,7 @@ public sealed class KvReader : IDisposable
     }
 
     /// <summary>Passes the changes after a revision to a visitor, in the order in which they were made.</summary>
-    /// <param name="revision">From the one before <see cref="FirstChange"/> to the view's.</param>
+    /// <param name="revision">At least <see cref="FirstChange"/> minus 1, and at most the view's revision.</param>
     /// <returns>False if the visitor stopped.</returns>
     public bool VisitChanges(long revision, ChangeVisitor visitor)
     {
@@ -140,8 +140,7 @@ public sealed class KvReader : IDisposable
         return true;
     }
 
-    /// <summary>Every key, ordered by the revision of its last change. The keys are copied and sorted once; the values are read while it is
-    /// enumerated.</summary>
+    /// <summary>Every key, ordered by mod revision. The keys are copied and sorted once; the values are read during enumeration.</summary>
     public IEnumerable<KvItem> ItemsByRevision()
     {
         RangeCursor keys = Read(new RangeQuery(KeyRange.From(default)) { Order = ItemOrder.ModRevision, KeysOnly = true });
@@ -160,7 +159,7 @@ public sealed class KvReader : IDisposable
 
     /// <summary>Writes the whole state with its history, without checking permissions. The order depends only on the state.</summary>
     /// <param name="progress">Called from time to time with the bytes written so far, so that the caller can limit the rate.</param>
-    /// <exception cref="KvInvariantException">The state in memory is not the one that was applied; the written bytes are useless.</exception>
+    /// <exception cref="KvInvariantException">The state in memory does not match its hash; the written bytes are useless.</exception>
     public void WriteSnapshot(IBufferWriter<byte> target, Action<long>? progress = null)
     {
         foreach (long writtenBytes in WriteSnapshotInSteps(target))
@@ -174,7 +173,7 @@ public sealed class KvReader : IDisposable
     /// <exception cref="KvInvariantException">As for <see cref="WriteSnapshot"/>; thrown before the last step.</exception>
     public IEnumerable<long> WriteSnapshotInSteps(IBufferWriter<byte> target) => new SnapshotWriter(Store, View.Summary, target).Steps();
 
-    /// <summary>Ends the scope. Any thread may call it, also twice.</summary>
+    /// <summary>Ends the scope. Thread-safe and idempotent.</summary>
     public void Dispose()
     {
         _isDisposed = true;

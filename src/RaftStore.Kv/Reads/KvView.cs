@@ -5,8 +5,8 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Reads;
 
-/// <summary>The store as of one applied index: its revisions, totals and tables. Immutable; any thread may hold it for as long as it likes. It keeps no key
-/// or value in memory. Those are read through a <see cref="KvReader"/>.</summary>
+/// <summary>The store as of one applied index: its revisions, totals and tables. Immutable; any thread may hold it for as long as it likes. A view pins no key
+/// or value in memory. Keys and values are read through a <see cref="KvReader"/>.</summary>
 public sealed class KvView
 {
     internal KvView(KvState state, ReaderRegistry readers, StateHash[] recordedHashes)
@@ -27,11 +27,11 @@ public sealed class KvView
     /// <summary>The oldest readable revision.</summary>
     public long CompactedRevision => Summary.CompactedRevision;
 
-    /// <summary>False until the first compaction, even one at revision 0.</summary>
+    /// <summary>False until the first compaction. A compaction at revision 0 also counts.</summary>
     public bool IsCompacted => CompactedRevision > 0 || Table<CompactionView>().Count > 0;
 
-    /// <summary>The oldest revision from which all changes can be listed. It is <see cref="CompactedRevision"/>, or the one after that if that revision
-    /// replaced many megabytes, or if this node has loaded a snapshot since: a snapshot lacks the changes of the compacted revision itself.</summary>
+    /// <summary>The oldest revision from which all changes can be listed. Usually this is <see cref="CompactedRevision"/>. It is one higher if the compacted
+    /// revision replaced many megabytes, or if this node has since loaded a snapshot, which lacks that revision's changes.</summary>
     public long WatchableRevision => Math.Max(CompactedRevision, FirstChange);
 
     /// <summary>The oldest revision whose changes this view still has. A compaction drops old changes little by little, so this revision may be below
@@ -44,7 +44,7 @@ public sealed class KvView
     /// <summary>The last applied entry.</summary>
     public long AppliedIndex => Summary.AppliedIndex;
 
-    /// <summary>Cluster time of that entry's batch, in milliseconds.</summary>
+    /// <summary>Cluster time of the last applied entry's batch, in milliseconds.</summary>
     public long ClusterTimeMs => Summary.ClusterTimeMs;
 
     /// <summary>The number of live keys.</summary>
@@ -53,7 +53,7 @@ public sealed class KvView
     /// <summary>Bytes of keys and values of all live and retained versions.</summary>
     public long StoredBytes => Summary.StoredBytes;
 
-    /// <summary>What counts towards the quota, in bytes: keys and values, also old ones, leases, locks and remembered results.</summary>
+    /// <summary>The bytes that count towards the quota: current and old keys and values, leases, locks and remembered results.</summary>
     public long UsedBytes { get; }
 
     /// <summary>The part of <see cref="UsedBytes"/> that compaction cannot free. Since rules version 3, that is everything except history.</summary>
@@ -62,7 +62,7 @@ public sealed class KvView
     /// <summary>What history counts towards <see cref="KvLimits.MaxHistoryBytes"/>, in bytes.</summary>
     public long HistoryBytes { get; }
 
-    /// <summary>True if the quota refused the last write that needed space, and no space was freed since. It is local to this node, not replicated.</summary>
+    /// <summary>True if the quota refused the last write that needed space, and no space was freed since. This flag is not replicated.</summary>
     public bool IsFull { get; }
 
     /// <summary>True if the changes of the dropped revision can still be listed.</summary>
@@ -86,7 +86,7 @@ public sealed class KvView
     /// <summary>Everything except the versions.</summary>
     internal StateSummary Summary { get; }
 
-    /// <summary>The storage engine, which is ahead of this view.</summary>
+    /// <summary>The storage engine, which may already hold versions newer than this view.</summary>
     internal VersionStore Versions { get; }
 
     internal ReaderRegistry Readers { get; }
@@ -94,11 +94,11 @@ public sealed class KvView
     /// <summary>The permissions of the view's reader.</summary>
     internal AccountPermissions Permissions { get; private set; } = AccountPermissions.All;
 
-    /// <summary>Opens a read scope on this view. Unless this is the apply thread, or another reader of the view is open, a compaction may already have taken
-    /// versions that it needs; <see cref="Store.KvStore.OpenReader"/> has no such race.</summary>
+    /// <summary>Opens a read scope on this view. Unless this is the apply thread, or another reader of the view is open, a compaction may already have
+    /// reclaimed versions that the reader needs; <see cref="Store.KvStore.OpenReader"/> has no such race.</summary>
     public KvReader OpenReader(ReaderKind kind = ReaderKind.Client) => new(this, kind, FirstChange);
 
-    /// <summary>The same view with restricted permissions. It checks them before it looks up a key.</summary>
+    /// <summary>The same view with restricted permissions, which are checked before any key is looked up.</summary>
     public KvView For(AccountPermissions permissions)
     {
         KvView limited = (KvView)MemberwiseClone();

@@ -1,25 +1,25 @@
 namespace RaftStore.Kv.Reads;
 
-/// <summary>The kind of a <see cref="KvReader"/>. It decides how long the reader may keep compacted versions in memory.</summary>
+/// <summary>The kind of a <see cref="KvReader"/>. The kind decides how long the reader may pin compacted versions in memory.</summary>
 public enum ReaderKind
 {
-    /// <summary>A client's request. It loses them if it makes no progress for a while, or if memory is short.</summary>
+    /// <summary>A client's request. The reader loses its compacted versions if it makes no progress for a while, or if memory is short.</summary>
     Client,
 
-    /// <summary>A backup. It loses them only if memory is short.</summary>
+    /// <summary>A backup. The reader loses its compacted versions only if memory is short.</summary>
     Backup,
 
-    /// <summary>The node itself, which waits for no client. It never loses them.</summary>
+    /// <summary>The node's own reader, which waits for no client. It never loses its compacted versions.</summary>
     Node,
 }
 
-/// <summary>The open readers of a store. Nothing that one of them may read is reclaimed. Thread-safe.</summary>
+/// <summary>The open readers of a store. A version is not reclaimed while an open reader may read it. Thread-safe.</summary>
 internal sealed class ReaderRegistry
 {
-    /// <summary>A reader loses its versions at this many strikes. It gets one for each check without progress.</summary>
+    /// <summary>A reader loses its compacted versions at this many strikes. It gets one strike for each check without progress.</summary>
     private const int MaxStrikes = 8;
 
-    /// <summary>The strikes for each check while memory is short.</summary>
+    /// <summary>How many strikes a reader gets per check while memory is short.</summary>
     private const int StrikesIfShort = 4;
 
     private readonly LinkedList<KvReader> _open = [];
@@ -28,7 +28,7 @@ internal sealed class ReaderRegistry
     /// <summary>Guards the list. To open a reader on the latest view, take this lock before reading that view.</summary>
     internal Lock Gate { get; } = new();
 
-    /// <summary>True once the store is disposed. Under <see cref="Gate"/>.</summary>
+    /// <summary>True once the store is disposed. Guarded by <see cref="Gate"/>.</summary>
     internal bool IsClosed { get; private set; }
 
     internal void Add(LinkedListNode<KvReader> reader)
@@ -49,7 +49,7 @@ internal sealed class ReaderRegistry
         FreeIfIdle();
     }
 
-    /// <summary>The oldest revision whose changes a reader needs, or this one if that is older.</summary>
+    /// <summary>The oldest revision whose changes a reader needs, or the given revision if that is older.</summary>
     internal long OldestNeeded(long revision)
     {
         lock (Gate)
@@ -84,7 +84,7 @@ internal sealed class ReaderRegistry
         }
     }
 
-    /// <summary>Refuses new readers, and calls <paramref name="free"/> once the node's own have ended. The others fail at their next read.</summary>
+    /// <summary>Refuses new readers, and calls <paramref name="free"/> once the node's own readers end. Other readers fail at their next read.</summary>
     internal void Close(Action free)
     {
         lock (Gate)

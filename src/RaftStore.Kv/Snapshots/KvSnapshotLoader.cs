@@ -19,7 +19,7 @@ public sealed class KvSnapshotLoader
     private int _lastKeyBytes;
     private VersionTotals _totals;
 
-    // The key's version before the current one, and its bytes if it is not a tombstone.
+    // The key's previous version, and that version's size unless it is a tombstone.
     private VersionStamp _previous;
     private KeyVersion? _previousVersion;
     private int _previousBytes;
@@ -48,8 +48,8 @@ public sealed class KvSnapshotLoader
     }
 
     /// <summary>Creates a loader that expects the first byte.</summary>
-    /// <param name="checksOnly">True to build no store. Only the tables and one version at a time are then in memory, and <see cref="Check"/> completes
-    /// it.</param>
+    /// <param name="checksOnly">True to build no store. The loader then holds only the tables and one version at a time. Finish with
+    /// <see cref="Check"/>.</param>
     public KvSnapshotLoader(bool checksOnly)
     {
         _target = _numbers;
@@ -70,8 +70,8 @@ public sealed class KvSnapshotLoader
         Refused,
     }
 
-    /// <summary>Adds the next bytes; they may be cut anywhere.</summary>
-    /// <exception cref="FormatException">They are not a snapshot in a format that this version knows; the loader cannot be used any more.</exception>
+    /// <summary>Adds the next block of the snapshot. Blocks may be split at any byte.</summary>
+    /// <exception cref="FormatException">The bytes are not a snapshot in a known format; the loader cannot be used any more.</exception>
     public void Add(ReadOnlySpan<byte> block)
     {
         try
@@ -97,7 +97,7 @@ public sealed class KvSnapshotLoader
         }
     }
 
-    /// <summary>Describes a completely added snapshot, without its store.</summary>
+    /// <summary>Validates and describes the snapshot after its last block, without creating a store.</summary>
     /// <exception cref="FormatException">The snapshot is incomplete, or does not match its own state hash.</exception>
     public KvSnapshotInfo Check()
     {
@@ -106,7 +106,7 @@ public sealed class KvSnapshotLoader
             throw Invalid($"The snapshot ends before its last key, or part of it was refused.");
         }
 
-        // A second store over the same state would change objects that the first one owns.
+        // A loader completes only once: a second store over the same state would change objects that the first store owns.
         _part = Part.Refused;
         StateSummary counted = _header with { VersionSum = _totals.HashSum };
         return counted.Matches(_totals) && counted.Hash() == _hash
@@ -127,7 +127,7 @@ public sealed class KvSnapshotLoader
 
     private static FormatException Invalid(FormattableString why) => new(FormattableString.Invariant(why));
 
-    // A part may be empty, and then the next one follows at once.
+    // A part may be empty, so several parts can complete without new input.
     private void TakeFullParts()
     {
         while (_filledBytes == _wantedBytes && _part != Part.End)

@@ -110,7 +110,7 @@ internal static class SnapshotFormat
     /// <summary>Reads a whole header. Its counts are not verified until the end of the snapshot.</summary>
     /// <param name="tables">How many tables follow.</param>
     /// <param name="hash">The state hash that tables and versions must match.</param>
-    /// <exception cref="FormatException">It is not the header of a snapshot in this version's format.</exception>
+    /// <exception cref="FormatException">The bytes are not the header of a snapshot in this version's format.</exception>
     internal static StateSummary ReadHeader(ReadOnlySpan<byte> source, out int tables, out UInt128 hash)
     {
         if (!source.StartsWith(Magic))

@@ -4,12 +4,12 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Snapshots;
 
-/// <summary>Writes a state as a snapshot, step by step, while the store moves on. It holds one version in memory at a time, or a few short ones.</summary>
+/// <summary>Writes a state as a snapshot, step by step, while the store changes. It holds one version in memory at a time, or a few short ones.</summary>
 /// <remarks>Everything written is hashed again and must match the hash that the state has maintained. So if a bit has flipped in memory, the wrong state is
 /// neither sent to another node nor saved here, where it would be the only copy once the log is dropped.</remarks>
 internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, IBufferWriter<byte> target)
 {
-    /// <summary>Bytes per step: small enough to limit the rate evenly and to buffer for many clients, large enough to cost nothing.</summary>
+    /// <summary>Bytes per step: small enough to throttle evenly and to buffer for many clients, and large enough to make the overhead negligible.</summary>
     private const int StepBytes = 64 << 10;
 
     /// <summary>Bytes to copy under the read lock at a time: about a hundred versions.</summary>
@@ -22,14 +22,14 @@ internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, I
     private long _writtenBytes;
     private long _reportedBytes;
 
-    // Where the next batch begins: after this key's versions up to a change. If some of them are left to write, how many, and the size of the one before.
+    // The next batch resumes after version _after of _key. _versionsLeft of that key's versions remain; _replacedBytes is the previous version's size.
     private byte[] _key = [];
     private ChangeId _after;
     private long _versionsLeft;
     private int _replacedBytes;
 
-    /// <summary>Writes while it is enumerated; each step returns the bytes written so far, the last one the total.</summary>
-    /// <exception cref="KvInvariantException">After the last key: the state in memory is not the one that was applied.</exception>
+    /// <summary>Writes as the caller enumerates. Each step returns the bytes written so far.</summary>
+    /// <exception cref="KvInvariantException">Thrown after the last key if the state in memory does not match its hash.</exception>
     internal IEnumerable<long> Steps()
     {
         foreach (ReadOnlyMemory<byte> part in Parts())
@@ -113,9 +113,9 @@ internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, I
         return false;
     }
 
-    /// <summary>Counts the versions of a key that belong to the state: the one at the dropped revision, unless that is a tombstone, and all up to the
-    /// last revision.</summary>
-    /// <returns>The first of them; the next key if there is none.</returns>
+    /// <summary>Counts the versions of a key that belong to the state: the version that was current at the dropped revision, unless it is a tombstone, and all
+    /// later versions up to the last revision.</summary>
+    /// <returns>The position of the first such version; the position of the next key if there is none.</returns>
     private IndexCursor BeginKey(in KeyVersion oldest, IndexCursor at)
     {
         ReadOnlySpan<byte> key = oldest.Key;

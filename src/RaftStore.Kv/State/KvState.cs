@@ -21,18 +21,18 @@ namespace RaftStore.Kv.State;
 internal sealed class KvState
 #pragma warning restore CA1001
 {
-    /// <summary>How many events each entry drops on top of those it created, so that history shrinks even if time stands still. One is enough: a thousand
-    /// entries applied together then drop at most a thousand events beyond their own.</summary>
+    /// <summary>How many events each entry drops beyond the number it created, so that history shrinks even if time stands still. The value 1 is enough, and a
+    /// batch of a thousand entries then drops at most a thousand extra events.</summary>
     internal const int SpareTrims = 1;
 
     /// <summary>How many events are dropped per millisecond of cluster time. At 1 to 4 µs each, that is up to a tenth of the apply thread.</summary>
     internal const int TrimsPerMs = 32;
 
-    /// <summary>An entry drops events for the time since the previous entry, but for no more than this, in milliseconds. With <see cref="TrimsPerMs"/> that
+    /// <summary>An entry drops events in proportion to the time since the previous entry, capped at this many milliseconds. With <see cref="TrimsPerMs"/> that
     /// is a thousand events, a few milliseconds of work.</summary>
     internal const int TrimWindowMs = 32;
 
-    /// <summary>Since rules version 3, a share has this many parts per event. Dropping an event that created its key frees nothing, and costs one.</summary>
+    /// <summary>Since rules version 3, dropping an event costs this many units of an entry's share. A key's creation frees nothing, and costs 1.</summary>
     private const int PartsPerTrim = 16;
 
     private VersionTotals _totals;
@@ -40,10 +40,10 @@ internal sealed class KvState
     // The position of the oldest event that is not dropped.
     private long _oldestEvent;
 
-    // What the dropped revision has replaced, in bytes.
+    // The bytes of the versions that the dropped revision replaced.
     private long _droppedBytes;
 
-    // How many changes the current entry has made, and what the state counted towards the quota before.
+    // How many changes the current entry has made, and the used bytes before the entry began.
     private int _changes;
     private long _usedBytesBefore;
 
@@ -53,7 +53,7 @@ internal sealed class KvState
     // How many events the current entry may still drop; below 0 if it has already dropped too many.
     private long _share;
 
-    // The free quota when the quota refused the last write that needed some; null if it was accepted.
+    // The free quota at the time when the last write that needed space was refused; null if that write was accepted.
     private long? _freeBytesAtRefusal;
 
     private readonly SettingsTable _settings;
@@ -112,11 +112,11 @@ internal sealed class KvState
     /// <summary>Everything up to this revision is dropped; never above <see cref="CompactedRevision"/>.</summary>
     internal long DroppedRevision { get; private set; }
 
-    /// <summary>True if readers still see the events of that revision, so that a watch can begin with it. Not if they would keep much memory that the quota
-    /// does not count. Not part of the replicated state.</summary>
+    /// <summary>True if readers still see the events of the dropped revision, so that a watch can start there. False if those events would pin much memory that
+    /// the quota does not count. Not part of the replicated state.</summary>
     internal bool HasDroppedRevision { get; private set; }
 
-    /// <summary>How many more events than their share the entries so far have dropped. The next entry may drop that many fewer.</summary>
+    /// <summary>How many events earlier entries have dropped beyond their share. The next entry may drop that many fewer.</summary>
     internal long OwedTrims { get; private set; }
 
     internal long AppliedIndex { get; private set; }
@@ -135,14 +135,13 @@ internal sealed class KvState
     /// <summary>What counts towards the quota: keys and values, history and tables.</summary>
     internal long UsedBytes => LiveBytes + (IsV3 ? HistoryBytes : 0);
 
-    /// <summary>The part of <see cref="UsedBytes"/> that cannot be dropped to admit a put: since rules version 3 all but history, before that
-    /// everything.</summary>
+    /// <summary>The part of <see cref="UsedBytes"/> that cannot be dropped to admit a put. Since rules version 3, this excludes history.</summary>
     internal long LiveBytes => Tables.StoredBytes + (IsV3 ? _totals.LiveCost + Leases.ExtraBytes + Results.ExtraBytes : _totals.StoredBytes);
 
     /// <inheritdoc cref="Reads.KvView.IsFull"/>
     internal bool IsFull => Limits.EffectiveQuotaBytes - LiveBytes <= _freeBytesAtRefusal;
 
-    /// <summary>The change after which the state is as it is now.</summary>
+    /// <summary>The id of the latest change. A read as of this id sees the current state.</summary>
     internal ChangeId LastChange => _hasRevision ? new ChangeId(Revision, _changes - 1) : ChangeId.EndOf(Revision);
 
     /// <summary>What must happen before history gets shorter.</summary>
@@ -164,8 +163,8 @@ internal sealed class KvState
     private bool IsHistoryTooLarge => HistoryBytes > Math.Clamp(Limits.EffectiveQuotaBytes - LiveBytes, 0, Limits.MaxHistoryBytes);
 
     /// <summary>True if the quota allows a write.</summary>
-    /// <param name="bytes">What it stores.</param>
-    /// <param name="growthBytes">By how much it raises <see cref="LiveBytes"/>, if that differs since rules version 3.</param>
+    /// <param name="bytes">The bytes that the write stores.</param>
+    /// <param name="growthBytes">How much the write raises <see cref="LiveBytes"/> since rules version 3; null if equal to <c>bytes</c>.</param>
     internal bool HasCapacityFor(long bytes, long? growthBytes = null)
     {
         if (Limits.IsReadOnly || (IsV3 && growthBytes <= 0))
@@ -223,7 +222,7 @@ internal sealed class KvState
     }
 
     /// <summary>Sets the value of a key in the current revision.</summary>
-    /// <param name="was">The key's lookup.</param>
+    /// <param name="was">The result of <c>Find</c> for the key.</param>
     /// <param name="lease">The id of the key's lease, which must exist; 0 for none.</param>
     /// <returns>The new version.</returns>
     internal KeyVersion Put(in VersionedKey was, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long lease = 0)
@@ -236,7 +235,7 @@ internal sealed class KvState
     }
 
     /// <summary>Deletes an existing key in the current revision.</summary>
-    /// <param name="expiredLease">The id of the lease whose end deletes it; 0 if a client deleted it.</param>
+    /// <param name="expiredLease">The id of the lease whose expiry deletes the key; 0 if a client deletes the key.</param>
     internal void Delete(in VersionedKey was, long expiredLease = 0)
     {
         BeginRevision();
@@ -244,7 +243,7 @@ internal sealed class KvState
         Leases.Move(tombstone.Key, was.Newest!.Value.Stamp.Lease, 0);
     }
 
-    /// <summary>Removes the lock claim of a lease, if it has one. If the lock passes to the next claim, the entry's revision becomes its token.</summary>
+    /// <summary>Removes a lease's lock claim, if any. If the lock passes to the next claim, the entry's revision becomes that claim's token.</summary>
     internal void EndLockClaim(long lease)
     {
         if (Locks.Remove(lease) is { } next)
@@ -254,7 +253,7 @@ internal sealed class KvState
         }
     }
 
-    /// <summary>Makes a revision the oldest readable one. It must be above the present oldest one, and not above the current revision.</summary>
+    /// <summary>Makes a revision the oldest readable one. It must be above the compacted revision, and not above the current revision.</summary>
     internal void Compact(long revision)
     {
         KvInvariant.Check(revision > CompactedRevision && revision <= Revision, "the compacted revision is outside the history");
@@ -295,10 +294,10 @@ internal sealed class KvState
         return true;
     }
 
-    /// <summary>Skips ahead to a revision, if it is a later one, and compacts everything before the current one.</summary>
+    /// <summary>Raises the revision to at least the given value, and compacts all history.</summary>
     internal void BumpRevision(long revision) => CompactedRevision = Revision = Math.Max(Revision, revision);
 
-    /// <summary>Skips ahead to an index, if it is a later one. Only between two entries.</summary>
+    /// <summary>Raises the applied index to at least the given value. Call it only between two entries.</summary>
     internal void BumpIndex(long index) => AppliedIndex = Math.Max(AppliedIndex, index);
 
     /// <summary>The whole state except the versions.</summary>
@@ -342,14 +341,14 @@ internal sealed class KvState
         return version;
     }
 
-    /// <summary>The oldest revision may go once it is compacted, too old, or history is too large.</summary>
+    /// <summary>The oldest revision may be dropped once it is compacted or too old, or once history is too large.</summary>
     private bool MayDrop(in KeyVersion oldest) =>
         oldest.ModRevision <= CompactedRevision
         || (IsV3 && IsHistoryTooLarge)
         || (Revision - oldest.ModRevision >= Limits.MinHistoryRevisions
             && (ClusterTimeMs - oldest.Stamp.ClusterTimeMs >= Limits.HistoryAgeMs || HistoryBytes > Limits.MaxHistoryBytes));
 
-    // The event's own revision has just become the dropped one.
+    // The event's revision has just been dropped, so the version that the event replaced leaves the state.
     private void DropSuperseded(in KeyVersion version)
     {
         if (version.Version == 1)

@@ -12,16 +12,16 @@ internal sealed record StateSummary
     /// <summary>The oldest readable revision.</summary>
     internal required long CompactedRevision { get; init; }
 
-    /// <summary>Everything that can no longer be read is dropped up to this revision.</summary>
+    /// <summary>Up to this revision, all versions that can no longer be read have been dropped.</summary>
     internal required long DroppedRevision { get; init; }
 
-    /// <summary>How many more events than their share the entries so far have dropped. The next entry may drop that many fewer.</summary>
+    /// <summary>How many events earlier entries have dropped beyond their share. The next entry may drop that many fewer.</summary>
     internal required long OwedTrims { get; init; }
 
     /// <summary>The last applied entry.</summary>
     internal required long AppliedIndex { get; init; }
 
-    /// <summary>Cluster time of that entry, in milliseconds.</summary>
+    /// <summary>Cluster time of the last applied entry, in milliseconds.</summary>
     internal required long ClusterTimeMs { get; init; }
 
     /// <summary>The number of keys in the index, including deleted ones that are still retained.</summary>
@@ -53,7 +53,7 @@ internal sealed record StateSummary
         (ulong)(Tables.Hash & ulong.MaxValue),
     ]);
 
-    /// <summary>True if these are the sums over its versions.</summary>
+    /// <summary>True if the totals match this summary's key count, stored bytes and hash sum.</summary>
     internal bool Matches(in VersionTotals totals) => (EntryCount, StoredBytes, VersionSum) == (totals.Keys, totals.StoredBytes, totals.HashSum);
 
     /// <summary>The state hash as users see it.</summary>

@@ -2,7 +2,7 @@ using RaftStore.Kv.Mvcc;
 
 namespace RaftStore.Kv.State;
 
-/// <summary>Sums over a set of versions. Adding or removing one is O(1), and the order does not matter.</summary>
+/// <summary>Sums over a set of versions. Adding or removing a version is O(1), and the order does not matter.</summary>
 internal record struct VersionTotals
 {
     // Versions that are neither live nor tombstones, and the tombstones with their keys.
@@ -17,7 +17,7 @@ internal record struct VersionTotals
     /// <summary>Bytes of keys and values. Each tombstone counts its key.</summary>
     internal long StoredBytes { get; private set; }
 
-    /// <summary>The number of keys with a version, also deleted ones. The owner counts them.</summary>
+    /// <summary>The number of keys that have a version, including deleted keys. The owner of this struct maintains the count.</summary>
     internal long Keys { get; set; }
 
     internal long LiveKeys { get; private set; }
@@ -27,7 +27,7 @@ internal record struct VersionTotals
     /// <summary>What the live versions count towards the quota since rules version 3, in bytes.</summary>
     internal readonly long LiveCost => _liveBytes + (LiveKeys * KvLimits.VersionOverheadBytes);
 
-    /// <summary>What the other versions count since rules version 3, in bytes. A tombstone has no key of its own in memory.</summary>
+    /// <summary>What non-live versions count towards the quota since rules version 3, in bytes. A tombstone has no key of its own in memory.</summary>
     internal readonly long HistoryCost
         => StoredBytes - _liveBytes - _tombstoneKeyBytes + (_superseded * KvLimits.VersionOverheadBytes) + (_tombstones * KvLimits.TombstoneBytes);
 
@@ -35,7 +35,7 @@ internal record struct VersionTotals
     internal readonly long HistoryCostBeforeV3 => StoredBytes - _liveBytes + ((_superseded + _tombstones) * KvLimits.VersionOverheadBytesBeforeV3);
 
     /// <summary>Adds a key's next version.</summary>
-    /// <param name="replacedBytes">Key and value of the live version that it replaces; 0 if there is none.</param>
+    /// <param name="replacedBytes">The key and value bytes of the replaced live version; 0 if there is none.</param>
     internal void Add(in KvItemSpan version, int replacedBytes)
     {
         int bytes = version.Length;
@@ -71,7 +71,7 @@ internal record struct VersionTotals
         }
     }
 
-    /// <summary>The hash of all replicated data of a version. The ordinal shares a word, so versions without one keep the hashes of earlier builds.</summary>
+    /// <summary>Hashes a version's replicated data. The ordinal shares a word with another field, so ordinal 0 gives the hash of earlier builds.</summary>
     private static UInt128 Hash(in KvItemSpan version)
     {
         VersionStamp stamp = version.Stamp;

@@ -7,19 +7,19 @@ using RaftStore.Kv.State;
 namespace RaftStore.Kv.Store;
 
 /// <summary>The replicated state machine. One thread applies entries; any thread can read through <see cref="OpenReader"/>.</summary>
-/// <remarks>Its keys are in native memory. <see cref="Dispose"/> frees that at once; otherwise finalizers do.</remarks>
+/// <remarks>The keys are in native memory. <see cref="Dispose"/> frees that memory at once; otherwise finalizers do.</remarks>
 public sealed class KvStore : IDisposable
 {
     /// <summary>The state hash is recorded each time the applied index is a multiple of this.</summary>
     public const int RecordedHashInterval = 1000;
 
-    /// <summary>How many recorded hashes are kept: enough for a node that is 15,000 entries behind another to share one with it.</summary>
+    /// <summary>How many recorded hashes are kept: enough for two nodes that are 15,000 entries apart to have one index in common.</summary>
     public const int MaxRecordedHashes = 16;
 
     /// <summary>See <see cref="CheckReaders"/>.</summary>
     public const int ReaderCheckIntervalMs = 250;
 
-    /// <summary>Versions are moved once freed ones take a quarter as much memory as the others; a sixteenth if memory is short.</summary>
+    /// <summary>Segments are defragmented once freed versions take a quarter as much memory as the rest, or a sixteenth if memory is short.</summary>
     private const int WasteDivisor = 4;
     private const int WasteDivisorIfShort = 16;
 
@@ -31,7 +31,7 @@ public sealed class KvStore : IDisposable
 
     private readonly AppliedEntry _entry;
 
-    /// <summary>An empty store at revision 0 and index 0.</summary>
+    /// <summary>An empty store at revision 1 and index 0.</summary>
     public KvStore()
         : this(new KvState(KvLimits.Default))
     {
@@ -51,7 +51,7 @@ public sealed class KvStore : IDisposable
     /// <summary>About how much resident memory keys and history take, in bytes, including what is not reclaimed yet. Thread-safe.</summary>
     public long MemoryBytes => Volatile.Read(ref _memoryBytes);
 
-    /// <summary><see cref="MemoryBytes"/> in two parts: about what the state needs, and what is dropped or freed but not given back yet. Thread-safe.</summary>
+    /// <summary><see cref="MemoryBytes"/> split into roughly what the state needs, and what is dropped or freed but still resident. Thread-safe.</summary>
     public (long UsedBytes, long ReclaimableBytes) MemoryParts
     {
         get
@@ -68,8 +68,8 @@ public sealed class KvStore : IDisposable
     /// <summary>The number of live and retained versions. Apply thread only.</summary>
     public long VersionCount => _state.Totals.Versions;
 
-    /// <summary>The state hashes recorded at the last few multiples of 1,000, as of the last <see cref="Publish"/>, newest last. A store loaded from a
-    /// snapshot has none from before it. Any thread may read them.</summary>
+    /// <summary>The state hashes recorded at the last few multiples of 1,000, as of the last <see cref="Publish"/>, newest last. A store loaded from a snapshot
+    /// has no hashes from before the snapshot. Thread-safe.</summary>
     public IReadOnlyList<StateHash> RecordedHashes => Current.RecordedHashes;
 
     /// <summary>What must happen before history gets shorter. Apply thread only.</summary>
@@ -82,8 +82,8 @@ public sealed class KvStore : IDisposable
     /// <summary>True if there are leases. Apply thread only.</summary>
     public bool HasLeases => _state.Leases.Count > 0;
 
-    /// <summary>The cluster time from which the leader of a term should propose <see cref="ExpireLeasesCommand"/>; 0 if it has not yet done so in its term, and
-    /// <see cref="long.MaxValue"/> if there is nothing to do. Apply thread only.</summary>
+    /// <summary>The cluster time at which the leader of a term should propose <see cref="ExpireLeasesCommand"/>. It is 0 if the leader has not yet proposed
+    /// that command in its term, and <see cref="long.MaxValue"/> if there is nothing to do. Apply thread only.</summary>
     public long ExpiryMs(long term)
     {
         if (HasLeases && _state.Leases.Term != term)
@@ -125,9 +125,9 @@ public sealed class KvStore : IDisposable
     /// <summary>Starts to apply an entry; <see cref="Continue"/> completes it. An empty command (a no-op) only advances the index. The effect is invisible
     /// until <see cref="Publish"/>.</summary>
     /// <param name="index">One more than the last index; anything else is a broken invariant.</param>
-    /// <param name="clusterTimeMs">Cluster time of the entry's batch; never less than that of the previous one.</param>
-    /// <param name="command">A command encoded by one of the command types, or empty. One that cannot be decoded stops the node, because a newer version
-    /// wrote it.</param>
+    /// <param name="clusterTimeMs">Cluster time of the entry's batch; never less than the previous entry's.</param>
+    /// <param name="command">A command encoded by one of the command types, or empty. An undecodable command stops the node, because a newer version wrote
+    /// it.</param>
     /// <exception cref="UnknownCommandException">The command is of a kind or format that this version does not know; the store is unchanged.</exception>
     /// <exception cref="KvInvariantException">The index or the time is not the expected next one, or a rule of the store is broken.</exception>
     public void Begin(long index, long clusterTimeMs, ReadOnlySpan<byte> command)
@@ -150,7 +150,7 @@ public sealed class KvStore : IDisposable
     /// other work in between.</summary>
     /// <param name="maxVersions">Maximum number of versions to write or drop; above 0.</param>
     /// <param name="result">The result for the proposer, once the entry is done.</param>
-    /// <returns>True once it is done.</returns>
+    /// <returns>True once the entry is done.</returns>
     public bool Continue(int maxVersions, out KvResult result)
     {
         KvInvariant.Check(_entry.IsOpen, "no entry is open");
@@ -173,8 +173,8 @@ public sealed class KvStore : IDisposable
     }
 
     /// <summary>Raises index and revision and compacts all history, for a new cluster that starts from this state. Published at once.</summary>
-    /// <param name="index">The new applied index, from which the ids of leases are made; a lower one changes nothing.</param>
-    /// <param name="revision">The new revision, at most <see cref="BumpRevisionCommand.MaxRevision"/>; a lower one changes nothing.</param>
+    /// <param name="index">The new applied index, from which the ids of leases are made; a lower index changes nothing.</param>
+    /// <param name="revision">The new revision, at most <see cref="BumpRevisionCommand.MaxRevision"/>; a lower revision changes nothing.</param>
     public void Fork(long index, long revision)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan(Math.Max(index, revision), BumpRevisionCommand.MaxRevision, nameof(revision));
@@ -185,7 +185,7 @@ public sealed class KvStore : IDisposable
     }
 
     /// <summary>Opens a read scope on the latest view. Thread-safe.</summary>
-    /// <param name="continued">An open reader. If it reads this store, the new one can list all changes that it can.</param>
+    /// <param name="continued">An open reader. If it belongs to this store, the new reader can list all changes that the old reader can.</param>
     /// <returns>Null once the store is disposed.</returns>
     public KvReader? OpenReader(ReaderKind kind = ReaderKind.Client, KvReader? continued = null)
     {
@@ -197,7 +197,7 @@ public sealed class KvStore : IDisposable
         }
     }
 
-    /// <summary>Frees dropped versions that no reader needs, and empties sparse segments. It changes nothing that is replicated. Only between two
+    /// <summary>Frees dropped versions that no reader needs, and empties sparse segments. Replicated state is unchanged. Call it only between
     /// entries.</summary>
     /// <param name="maxVersions">How many versions to free or move at most; 0 to only ask whether there is work. Each takes about a microsecond.</param>
     /// <param name="isMemoryShort">True to spend more time for less waste.</param>
@@ -231,8 +231,8 @@ public sealed class KvStore : IDisposable
         return false;
     }
 
-    /// <summary>Expires readers that hold compacted versions for too long. Call it every <see cref="ReaderCheckIntervalMs"/>: an idle client then loses them
-    /// after two seconds, and any client or backup after half a second if memory is short. Thread-safe.</summary>
+    /// <summary>Expires readers that pin compacted versions for too long. Call it every <see cref="ReaderCheckIntervalMs"/>. An idle client's reader then
+    /// expires after two seconds. If memory is short, any client or backup reader expires after half a second. Thread-safe.</summary>
     public void CheckReaders(bool isMemoryShort) => _readers.Check(Current.FirstChange, isMemoryShort);
 
     /// <summary>Frees the keys as soon as the node's own readers have ended. Nothing may be applied any more.</summary>

@@ -17,7 +17,7 @@ internal sealed class AuthTable : Table
 
     internal override TableView Freeze() => Current;
 
-    /// <summary>Changes the table, which gets the next revision.</summary>
+    /// <summary>Changes the table, and increments its revision.</summary>
     internal void Change(bool isEnabled, IEnumerable<AuthRecord> puts, IEnumerable<AuthId> removals)
     {
         ImmutableSortedDictionary<AuthId, AuthRecord> content = Current.Content;
@@ -96,7 +96,7 @@ public sealed class AuthView : TableView
         IsEnabled = isEnabled;
         Content = content;
 
-        // No node proposes two accounts with one number or one token, but such an entry can be decoded. Then the first account counts.
+        // No node proposes two accounts with the same number or token, but such an entry can be decoded. The first account then wins.
         _byNumber = new Lazy<ImmutableSortedDictionary<long, Holder>>(() =>
             Accounts.DistinctBy(account => account.Number).ToImmutableSortedDictionary(account => account.Number, account => new Holder(account, this)));
         _bySecret = new Lazy<ImmutableSortedDictionary<string, AuthAccount>>(() =>
@@ -144,7 +144,7 @@ public sealed class AuthView : TableView
     public AuthAccount? Find(long number) => _byNumber.Value.GetValueOrDefault(number)?.Account;
 
     /// <summary>The current permissions of an account.</summary>
-    /// <param name="number">Its number. One that does not exist has no permissions.</param>
+    /// <param name="number">The account's number. An account that does not exist has no permissions.</param>
     public AccountPermissions PermissionsOf(long number) => !IsEnabled || number == AuthAccount.ClusterNumber
         ? AccountPermissions.All : _byNumber.Value.GetValueOrDefault(number)?.Permissions ?? AccountPermissions.None;
 

@@ -1,6 +1,6 @@
 namespace RaftStore.Kv.Tables;
 
-/// <summary>Whether the store was compacted at revision 0. That drops nothing, but as in etcd it succeeds once.</summary>
+/// <summary>Records whether the store was compacted at revision 0. That compaction drops nothing, but as in etcd it succeeds only once.</summary>
 internal sealed class CompactionTable : Table
 {
     private static readonly CompactionView Never = new(isZeroCompacted: false);

@@ -4,22 +4,22 @@ using System.Globalization;
 namespace RaftStore.Kv.Tables;
 
 /// <summary>The results of commands that had an idempotency key. A result is never forgotten early: a full table takes no further keys.</summary>
-/// <param name="leases">Notes which keys of a session are settled: those whose results are forgotten.</param>
+/// <param name="leases">Records which keys of a session are settled, meaning that their results are forgotten.</param>
 internal sealed class IdempotencyTable(LeaseTable leases) : Table
 {
     /// <summary>Maximum number of results.</summary>
     internal const int MaxCount = 1_000_000;
 
-    /// <summary>Maximum bytes of results. The last one may exceed it.</summary>
+    /// <summary>Maximum total bytes of the results. The last result added may exceed this limit.</summary>
     internal const long MaxBytes = 256L << 20;
 
     /// <summary>What the objects of one result take in memory besides its record, in bytes.</summary>
     private const long ObjectBytes = 256;
 
-    /// <summary>How many old results each command with a key may forget: more than the one that it adds, so that the table gets shorter.</summary>
+    /// <summary>How many expired results each idempotent command may evict. The command adds only one result, so the table shrinks.</summary>
     private const int ForgottenAtOnce = 8;
 
-    /// <summary>How many settled results one command looks for. Time forgets the others.</summary>
+    /// <summary>The most settled results that one command looks up and evicts. The rest are evicted when they expire.</summary>
     private const int SettledAtOnce = 1000;
 
     private readonly SortedDictionary<IdempotencyKey, long> _byKey = [];
@@ -35,8 +35,8 @@ internal sealed class IdempotencyTable(LeaseTable leases) : Table
     /// <summary>The memory of the results' objects, which counts towards the quota since rules version 3.</summary>
     internal long ExtraBytes => _results.Count * ObjectBytes;
 
-    /// <summary>True if it takes no further keys from this account. Anonymous callers (account 0) may fill it.</summary>
-    /// <param name="quotaBytes">Records and objects may each take a sixteenth of this, but at least 1 MiB.</param>
+    /// <summary>True if the table accepts no more keys from this account. Anonymous callers (account 0) may fill the whole table.</summary>
+    /// <param name="quotaBytes">The store's quota. Records and their objects may each take a sixteenth of it, but at least 1 MiB.</param>
     internal bool IsFullFor(long account, long quotaBytes = long.MaxValue)
     {
         long maxBytes = Math.Clamp(quotaBytes / 16, 1 << 20, MaxBytes);
@@ -52,8 +52,8 @@ internal sealed class IdempotencyTable(LeaseTable leases) : Table
     /// <summary>Cluster time of the oldest result; <see cref="long.MaxValue"/> if there is none.</summary>
     internal long OldestMs => _results.IsEmpty ? long.MaxValue : _results.First().Value.TimeMs;
 
-    /// <summary>The result for a key, or null. One that is too old is forgotten.</summary>
-    /// <param name="afterMs">Cluster time after which a result counts.</param>
+    /// <summary>The result for a key, or null. An expired result is evicted.</summary>
+    /// <param name="afterMs">Results from this cluster time or earlier have expired.</param>
     internal RememberedResult? Find(IdempotencyKey key, long afterMs)
     {
         if (!_byKey.TryGetValue(key, out long index) || _results[index] is not { } result)
@@ -110,8 +110,8 @@ internal sealed class IdempotencyTable(LeaseTable leases) : Table
         return true;
     }
 
-    /// <summary>An account may hold as much as is still free: the dynamic threshold of Choudhury and Hahne (1998). So one takes at most half. A small share is
-    /// guaranteed however much the others take; all guaranteed shares together add up to one more <paramref name="capacity"/>.</summary>
+    /// <summary>An account may hold as much as is still free (the dynamic threshold of Choudhury and Hahne, 1998), so one account takes at most half. Every
+    /// account is also guaranteed a small share. Together, the guaranteed shares can add one more <paramref name="capacity"/>.</summary>
     private static long ShareOf(long capacity, long used) => Math.Max(capacity - used, capacity / AuthView.MaxRecords);
 
     private void Remove(RememberedResult result)
@@ -186,7 +186,6 @@ internal sealed class RememberedResult
 {
     private const int HeaderBytes = 33;
 
-    /// <summary>Remembers a result.</summary>
     internal RememberedResult(IdempotencyKey key, UInt128 digest, long index, long timeMs, in KvResult result)
     {
         string stored = key.ToString();
@@ -214,7 +213,7 @@ internal sealed class RememberedResult
     /// <summary>The hash of the command.</summary>
     internal UInt128 Digest => BinaryPrimitives.ReadUInt128LittleEndian(Record);
 
-    /// <summary>The entry that executed it.</summary>
+    /// <summary>The index of the entry that executed the command.</summary>
     internal long Index => BinaryPrimitives.ReadInt64LittleEndian(Record.AsSpan(16));
 
     /// <summary>The cluster time of the entry that produced the result.</summary>

@@ -4,12 +4,12 @@ namespace RaftStore.Kv.Tables;
 
 /// <summary>A lease: a promise that its keys exist for at least <see cref="TtlMs"/> after each renewal. When it ends, they are deleted together.</summary>
 /// <param name="Id">Never 0. Ids that the store chooses are positive.</param>
-/// <param name="TtlMs">How long it lives after each renewal, in milliseconds of cluster time.</param>
+/// <param name="TtlMs">How long the lease lives after each renewal, in milliseconds of cluster time.</param>
 /// <param name="RenewedMs">Cluster time of its last renewal, or of its creation.</param>
-/// <param name="IsSingleKey">True if a put with a time to live created it. It belongs to that key alone, and is removed with it.</param>
+/// <param name="IsSingleKey">True if a put with a time to live created the lease. The lease belongs to that key alone, and is removed with the key.</param>
 public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleKey)
 {
-    /// <summary>The shortest time to live, in milliseconds. Below it, an election could end a lease that its holder renews in time.</summary>
+    /// <summary>The shortest time to live, in milliseconds. A shorter lease could expire during an election although its holder renews it in time.</summary>
     public const long MinTtlMs = 1000;
 
     /// <summary>The longest time to live, in milliseconds, as in etcd: 285 years.</summary>
@@ -27,7 +27,7 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleK
     /// <summary>The account that granted the lease; 0 if the caller was anonymous.</summary>
     public long Owner { get; init; }
 
-    /// <summary>True if it was opened as a session. Other users may end an ordinary lease without keys, as in etcd, but not a session.</summary>
+    /// <summary>True if the lease was opened as a session. As in etcd, other users may revoke a lease without keys, but never a session.</summary>
     public bool IsSession { get; init; }
 
     /// <summary>The encoding in snapshots and the state hash: 1 for a single-key lease, 2 for a session, otherwise 0.</summary>
@@ -42,9 +42,9 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleK
     /// <summary>True if a lease can have this time to live.</summary>
     public static bool IsTtl(long ttlMs) => ttlMs is >= MinTtlMs and <= MaxTtlMs;
 
-    /// <summary>Whether a caller may renew or revoke the lease, or attach a key. That needs the permission for its lock and for writing all its keys. Only its
-    /// owner and root control a session.</summary>
-    /// <param name="lockName">The lock that it holds or waits for; null for none.</param>
+    /// <summary>Whether a caller may renew or revoke the lease, or attach a key. The caller needs permission for the lease's lock and to write all its keys.
+    /// Only the owner and root control a session.</summary>
+    /// <param name="lockName">The lock that the lease holds or waits for; null for none.</param>
     public bool MayBeControlledBy(long account, AccountPermissions permissions, string? lockName)
     {
         if ((IsSession && !IsOwnedBy(account) && !permissions.IsUnrestricted) || (lockName is not null && !LockClaim.IsAllowed(lockName, permissions)))
@@ -52,7 +52,7 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleK
             return false;
         }
 
-        // Usually one permission covers all keys. Then there is no need to look at each.
+        // Usually one permission covers all keys, so the keys need not be checked one by one.
         return KeySet.Count == 0 || permissions.IsUnrestricted || permissions.MayWrite(KeySet.Bounds) || KeySet.All(key => permissions.MayWrite(key));
     }
 

@@ -2,14 +2,12 @@ using System.Collections.Immutable;
 
 namespace RaftStore.Kv.Tables;
 
-/// <summary>All leases. A key knows its lease, and a lease its keys; snapshots hold only the former.</summary>
-/// <remarks>
-/// A lease ends a time to live after its last renewal. While there is no leader nobody can renew, so each new leader gives all holders time to
-/// reconnect: the table notes when, and no lease ends soon after that (<see cref="LeaseExtension"/>).
-/// <para>That does not rebuild the expiry queue. So a lease may be queued for a time before its real expiry, but never after it. If the first lease is queued
-/// for its real expiry, no other expires earlier. Otherwise it is queued again. So all nodes expire the same leases in the same order, although their queues
-/// may differ.</para>
-/// </remarks>
+/// <summary>All leases. A key refers to its lease, and a lease lists its keys. Snapshots store only the key's reference.</summary>
+/// <remarks> A lease ends one time to live after its last renewal. Nobody can renew while there is no leader, so each new leader gives all holders time to
+/// reconnect: the table records the time of this extension, and no lease ends soon after it (<see cref="LeaseExtension"/>).
+/// <para>An extension does not rebuild the expiry queue, so a lease may be queued for a time before its real expiry, but never after. If the first lease is
+/// queued for its real expiry, no other lease expires earlier. Otherwise the first lease is requeued. So all nodes expire the same leases in the same order,
+/// although their queues may differ.</para> </remarks>
 internal sealed class LeaseTable : Table
 {
     private readonly SortedSet<(long QueuedExpiryMs, long Id)> _order = [];
@@ -24,7 +22,7 @@ internal sealed class LeaseTable : Table
     /// <inheritdoc/>
     internal override long StoredBytes => _leases.Count * LeasesView.StoredBytesEach;
 
-    /// <summary>What rules version 3 counts towards the quota on top: the leases' copies of their keys, and the objects that hold them.</summary>
+    /// <summary>The extra bytes that count towards the quota since rules version 3: the leases' copies of their keys, and the objects for them.</summary>
     internal long ExtraBytes => _keyBytes + (_leases.Count * 128L);
 
     internal int Count => _leases.Count;
@@ -40,11 +38,11 @@ internal sealed class LeaseTable : Table
     /// <summary>The lease with that id; null if there is none.</summary>
     internal KvLease? Find(long id) => _leases.GetValueOrDefault(id);
 
-    /// <summary>Whether an account may have that many more leases.</summary>
+    /// <summary>Whether an account may create <c>more</c> additional leases.</summary>
     internal bool Allow(KvLimits limits, long account, int more = 1) =>
         limits.MaxClientLeases == 0 || more == 0 || _countOf.GetValueOrDefault(account) + more <= limits.MaxClientLeases;
 
-    /// <summary>The first unused id, starting with this one.</summary>
+    /// <summary>The first unused id at or above the given id.</summary>
     internal long FreeIdFrom(long id)
     {
         while (_leases.ContainsKey(id))
@@ -64,7 +62,7 @@ internal sealed class LeaseTable : Table
         _sum = unchecked(_sum + LeasesView.HashOf(lease));
     }
 
-    /// <summary>Counts a lease's time to live from this cluster time.</summary>
+    /// <summary>Restarts a lease's time to live at the given cluster time.</summary>
     internal void Renew(KvLease lease, long nowMs, long? ttlMs = null)
     {
         KvLease renewed = lease with { RenewedMs = nowMs, TtlMs = ttlMs ?? lease.TtlMs };
@@ -101,7 +99,7 @@ internal sealed class LeaseTable : Table
         }
     }
 
-    /// <summary>Removes a lease. Its keys stay, and lose it when they are next changed.</summary>
+    /// <summary>Removes a lease. Its keys stay, and keep the stale lease id until they are next changed.</summary>
     internal void Remove(KvLease lease)
     {
         _order.Remove((lease.QueuedExpiryMs, lease.Id));
@@ -117,7 +115,7 @@ internal sealed class LeaseTable : Table
     }
 
     /// <summary>Takes one step to find a lease that has ended.</summary>
-    /// <param name="ended">The lease, or null if this step only corrected the order.</param>
+    /// <param name="ended">The lease, or null if this step only requeued a lease.</param>
     /// <returns>False if no lease has ended.</returns>
     internal bool TryFindExpired(long nowMs, out KvLease? ended)
     {
@@ -139,7 +137,7 @@ internal sealed class LeaseTable : Table
         return true;
     }
 
-    /// <summary>Records that a key has changed its lease; 0 stands for none.</summary>
+    /// <summary>Moves a key from one lease to another; 0 stands for no lease.</summary>
     /// <returns>False if there is no lease <paramref name="to"/>.</returns>
     internal bool Move(ReadOnlySpan<byte> key, long from, long to)
     {
@@ -176,7 +174,7 @@ internal sealed class LeaseTable : Table
 
     internal override bool TryRestore(ReadOnlySpan<byte> record)
     {
-        // The leader's record is the first one, and then the leases follow in the order of their ids.
+        // The record of the leader's extension comes first. The leases follow in the order of their ids.
         if (!LeasesView.TryRead(record, out LeaseExtension leader, out KvLease? lease) || (lease is null ? Term > 0 || Count > 0 : lease.Id <= _lastRestored))
         {
             return false;
@@ -289,8 +287,8 @@ public sealed class LeasesView : TableView
             unchecked((ulong)lease.Id), (ulong)lease.TtlMs, (ulong)lease.RenewedMs, lease.Kind, (ulong)lease.SettledUpTo, (ulong)lease.Owner,
         ]);
 
-    /// <summary>Reads a record: a lease, or the leader's if <paramref name="lease"/> is null.</summary>
-    /// <returns>False if it is neither.</returns>
+    /// <summary>Reads a record: a lease, or the leader's extension if <paramref name="lease"/> is null.</summary>
+    /// <returns>False if the record is invalid.</returns>
     internal static bool TryRead(ReadOnlySpan<byte> record, out LeaseExtension leader, out KvLease? lease)
     {
         leader = default;

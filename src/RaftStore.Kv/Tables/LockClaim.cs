@@ -6,8 +6,8 @@ namespace RaftStore.Kv.Tables;
 /// <param name="Name">The lock's name.</param>
 /// <param name="Owner">A name that the client chooses; may be empty.</param>
 /// <param name="Lease">The lease whose end also ends the claim.</param>
-/// <param name="Ticket">The id of the last request for this claim. It is negated if only that request got the token. It is 0 if several did, so that none of
-/// them releases the lock when it is cancelled.</param>
+/// <param name="Ticket">The id of the last request for this claim. It is negated if only that request got the token. It is 0 if several requests got the
+/// token, so that cancelling one of them does not release the lock.</param>
 /// <param name="Token">The fencing token: the revision at which the claim acquired the lock; 0 while it waits. It rises with each holder.</param>
 /// <remarks>
 /// A record in a snapshot:
@@ -26,16 +26,16 @@ public sealed record LockClaim(string Name, string Owner, long Lease, long Ticke
 
     private const int HeaderBytes = 28;
 
-    /// <summary>What the claim takes of the quota.</summary>
+    /// <summary>What the claim counts towards the quota, in bytes.</summary>
     internal long StoredBytes => TableView.RecordHeaderBytes + HeaderBytes + Encoding.UTF8.GetByteCount(Name) + Encoding.UTF8.GetByteCount(Owner);
 
-    /// <summary>True if this can be a lock's name.</summary>
+    /// <summary>True if the text is a valid lock name.</summary>
     public static bool IsName(string text) => text.Length > 0 && !text.Contains('\0', StringComparison.Ordinal) && IsOwner(text);
 
-    /// <summary>True if this can be an owner.</summary>
+    /// <summary>True if the text is a valid owner name.</summary>
     public static bool IsOwner(string text) => text.Length <= MaxTextBytes && Encoding.UTF8.GetByteCount(text) <= MaxTextBytes;
 
-    /// <summary>Whether a caller may acquire or release a lock. It needs the permission to write the key with the lock's name.</summary>
+    /// <summary>Whether a caller may acquire or release a lock. The caller needs permission to write the key that equals the lock's name.</summary>
     internal static bool IsAllowed(string name, AccountPermissions permissions) => permissions.MayWrite(Encoding.UTF8.GetBytes(name));
 
     internal byte[] ToRecord()

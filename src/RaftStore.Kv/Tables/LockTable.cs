@@ -81,7 +81,7 @@ internal sealed class LockTable : Table
         return true;
     }
 
-    /// <summary>No lock's name contains a zero character.</summary>
+    /// <summary>Joins name and owner with a zero character, which no lock name contains.</summary>
     private static string OwnerKey(string name, string owner) => $"{name}\0{owner}";
 
     private void Put(LockClaim claim)
@@ -103,7 +103,7 @@ internal sealed record LockQueue(ImmutableSortedDictionary<long, LockClaim> Clai
 {
     internal static readonly LockQueue Empty = new(ImmutableSortedDictionary<long, LockClaim>.Empty);
 
-    /// <summary>The claim that holds the lock; there must be one.</summary>
+    /// <summary>The claim that holds the lock. The queue must not be empty.</summary>
     internal LockClaim Holder => Claims.First().Value;
 
     /// <summary>The lease of the last claim; 0 if there is none.</summary>

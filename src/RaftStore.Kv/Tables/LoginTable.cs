@@ -3,21 +3,21 @@ using RaftStore.Kv.Auth;
 
 namespace RaftStore.Kv.Tables;
 
-/// <summary>A user who has logged in with a password, and has got a token for it.</summary>
+/// <summary>A user's password login, identified by the token that it returned.</summary>
 /// <param name="Hash">The token's hash.</param>
 /// <param name="Account">The user's number.</param>
 /// <param name="SecretRevision">The revision of the user's password; see <see cref="AuthAccount"/>.</param>
 /// <param name="ExpiresMs">When the token expires, in milliseconds since 1970.</param>
 public readonly record struct Login(UInt128 Hash, long Account, long SecretRevision, long ExpiresMs)
 {
-    /// <summary>False if no login can have these numbers.</summary>
+    /// <summary>False if a field is out of range.</summary>
     internal bool IsValid => this is { Account: > AuthAccount.ClusterNumber, SecretRevision: >= 0, ExpiresMs: > 0 };
 }
 
 /// <summary>All logins that have not ended.</summary>
 internal sealed class LoginTable : Table
 {
-    /// <summary>Maximum number of logins of one user. One more replaces the login that expires first.</summary>
+    /// <summary>Maximum number of logins of one user. A further login evicts the user's login that expires first.</summary>
     internal const int MaxCount = 1000;
 
     private readonly SortedSet<(long ExpiresMs, UInt128 Hash)> _order = [];
@@ -133,7 +133,7 @@ public sealed class LoginsView : TableView
     internal override long Count => _logins.Count;
 
     /// <summary>Finds a login by its token.</summary>
-    /// <returns>False if there is none; then the token may have ended.</returns>
+    /// <returns>False if there is no such login, for example because it has ended.</returns>
     public bool TryFind(UInt128 hash, out Login login) => _logins.TryGetValue(hash, out login);
 
     internal override IEnumerable<ReadOnlyMemory<byte>> Records() => _logins.Values.Select(login => (ReadOnlyMemory<byte>)ToRecord(login));

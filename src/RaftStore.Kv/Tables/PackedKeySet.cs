@@ -9,7 +9,7 @@ internal sealed class PackedKeySet : IReadOnlyCollection<byte[]>
 {
     internal static readonly PackedKeySet Empty = new([], 0, 0);
 
-    /// <summary>A longer page is split, if it has several keys.</summary>
+    /// <summary>A page with more bytes than this is split, if it has several keys.</summary>
     private const int PageBytes = 1024;
 
     private static readonly Comparer<byte[]> ByFirstKey = Comparer<byte[]>.Create((left, right) => KeyAt(left, 0).SequenceCompareTo(KeyAt(right, 0)));
@@ -24,10 +24,10 @@ internal sealed class PackedKeySet : IReadOnlyCollection<byte[]>
     /// <summary>Bytes of all pages.</summary>
     internal long Bytes { get; }
 
-    /// <summary>The smallest range with all keys; there must be one.</summary>
+    /// <summary>The smallest range that contains all keys. The set must not be empty.</summary>
     internal KeyRange Bounds => KeyRange.Between(KeyAt(_pages[0], 0).ToArray(), KeyRange.Only(KeysOf(_pages[^1]).Last()).End!.Value);
 
-    /// <summary>The set with a key that it does not have.</summary>
+    /// <summary>Returns a copy with the key added. The key must not be in the set yet.</summary>
     internal PackedKeySet Add(ReadOnlySpan<byte> key)
     {
         byte[] added = Pack(key);
@@ -49,7 +49,7 @@ internal sealed class PackedKeySet : IReadOnlyCollection<byte[]>
         return new PackedKeySet(pages, Count + 1, Bytes + added.Length);
     }
 
-    /// <summary>The set without a key that it has.</summary>
+    /// <summary>Returns a copy with the key removed. The key must be in the set.</summary>
     internal PackedKeySet Remove(ReadOnlySpan<byte> key)
     {
         (int number, byte[] page, int offset) = Find(Pack(key));
@@ -62,7 +62,7 @@ internal sealed class PackedKeySet : IReadOnlyCollection<byte[]>
         return new PackedKeySet(pages, Count - 1, Bytes - sizeof(int) - key.Length);
     }
 
-    /// <summary>Copies each key while it is enumerated.</summary>
+    /// <summary>Enumerates copies of the keys.</summary>
     public IEnumerator<byte[]> GetEnumerator() => _pages.SelectMany(KeysOf).GetEnumerator();
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
@@ -86,7 +86,7 @@ internal sealed class PackedKeySet : IReadOnlyCollection<byte[]>
         }
     }
 
-    /// <summary>Where a packed key is, or belongs.</summary>
+    /// <summary>The position of a packed key, or the position at which to insert it.</summary>
     private (int Number, byte[] Page, int Offset) Find(byte[] packed)
     {
         int found = _pages.BinarySearch(packed, ByFirstKey);

@@ -59,8 +59,8 @@ public sealed class SettingsView : TableView
 {
     internal const int RecordBytes = 12;
 
-    /// <summary>Settings with a higher id came later. They are left out while they have their default, so that a state that does not use them has the same hash
-    /// and the same snapshot as in earlier versions.</summary>
+    /// <summary>Settings with a higher id were added later. They are omitted while they have their default value, so that a state that does not use them has
+    /// the same hash and the same snapshot as in earlier versions.</summary>
     internal const int AlwaysStored = 8;
 
     internal SettingsView(KvLimits limits)

@@ -4,11 +4,11 @@ namespace RaftStore.Kv.Tables;
 /// thread only.</summary>
 internal abstract class Table
 {
-    /// <summary>Bytes that its records take in a snapshot, each with <see cref="TableView.RecordHeaderBytes"/>. They count towards the quota
-    /// like keys and values. Each put asks for the sum, so a table keeps it up to date.</summary>
+    /// <summary>The bytes that the table's records take in a snapshot, each with <see cref="TableView.RecordHeaderBytes"/>. They count towards the quota like
+    /// keys and values. Every put reads this sum, so a table maintains it incrementally.</summary>
     internal abstract long StoredBytes { get; }
 
-    /// <summary>The current table; the same object until something changes.</summary>
+    /// <summary>An immutable view of the table. The same object is returned until the table changes.</summary>
     internal abstract TableView Freeze();
 
     /// <summary>Restores one record from a snapshot, in the order of <see cref="TableView.Records"/>.</summary>

@@ -8,7 +8,7 @@ internal sealed class TableSet
     private TableViews _views;
 
     /// <summary>Creates all tables, empty.</summary>
-    /// <param name="others">Tables that only a test has.</param>
+    /// <param name="others">Additional tables, for tests.</param>
     internal TableSet(params Table[] others)
     {
         LeaseTable leases = new();
@@ -60,7 +60,7 @@ internal sealed class TableSet
     /// <summary>The table with that id, or null.</summary>
     internal Table? Find(uint id) => Array.Find(_tables, table => table.Freeze().Id == id);
 
-    /// <summary>All tables in their current state; the same object until something changes.</summary>
+    /// <summary>Immutable views of all tables. The same object is returned until a table changes.</summary>
     internal TableViews Freeze()
     {
         for (int i = 0; i < _tables.Length; i++)

@@ -1,7 +1,7 @@
 namespace RaftStore.Kv.Tables;
 
-/// <summary>A table as of one applied index. Immutable: any thread can read it for as long as it holds it.
-/// <see cref="Reads.KvView.Table"/> finds one by its type; what it offers to readers is public.</summary>
+/// <summary>A table as of one applied index. The view is immutable, so any thread can keep and read it. <see cref="Reads.KvView.Table"/> finds a view by its
+/// type. Readers use the view's public members.</summary>
 public abstract class TableView
 {
     private protected TableView()
@@ -14,7 +14,7 @@ public abstract class TableView
     /// <summary>The longest record: the longest result of a command, and some data about it.</summary>
     internal const int MaxRecordBytes = HardLimits.MaxResultBytes + (1 << 20);
 
-    /// <summary>Identifies the table in snapshots and in the state hash; never reused for another one.</summary>
+    /// <summary>Identifies the table in snapshots and in the state hash. An id is never reused for another table.</summary>
     internal abstract uint Id { get; }
 
     /// <summary>A hash over the table's contents. A large table updates it with every change, as <see cref="State.VersionTotals"/> does.</summary>

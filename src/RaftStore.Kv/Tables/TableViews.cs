@@ -20,10 +20,10 @@ internal sealed class TableViews : IEquatable<TableViews>
         Hash = hash;
     }
 
-    /// <summary>In the order of <see cref="TableSet"/>.</summary>
+    /// <summary>The views, in the order of <see cref="TableSet"/>.</summary>
     internal TableView[] All { get; }
 
-    /// <summary>The tables that are not empty. Hashes and snapshots omit the others, so that adding a table changes neither.</summary>
+    /// <summary>The tables that are not empty. Hashes and snapshots omit empty tables, so that adding a new table changes neither.</summary>
     internal IEnumerable<TableView> Filled => All.Where(table => table.Count > 0);
 
     /// <summary>A hash over the hashes of all filled tables.</summary>

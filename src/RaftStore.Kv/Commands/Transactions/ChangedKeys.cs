@@ -19,7 +19,7 @@ internal sealed class ChangedKeys(int expectedPuts)
             : null;
     }
 
-    /// <summary>The usual case, which needs no sorting.</summary>
+    /// <summary>A fast path for the usual case: keys with distinct hashes are distinct, so no sorting is needed.</summary>
     private static bool HaveDistinctHashes(ReadOnlySpan<(ReadOnlyMemory<byte> Key, Branch Branch)> puts)
     {
         Span<ulong> hashes = stackalloc ulong[puts.Length];
@@ -98,7 +98,7 @@ internal sealed class ChangedKeys(int expectedPuts)
         return null;
     }
 
-    /// <summary>Sorts after all keys before a range, and before all others.</summary>
+    /// <summary>For binary search: sorts after all keys below the range's start, and before all other keys.</summary>
     private readonly struct RangeStart(KeyRange range) : IComparable<(ReadOnlyMemory<byte> Key, Branch Branch)>
     {
         public int CompareTo((ReadOnlyMemory<byte> Key, Branch Branch) other) => range.Start.Span.SequenceCompareTo(other.Key.Span) > 0 ? 1 : -1;
@@ -113,7 +113,7 @@ internal sealed class ChangedKeys(int expectedPuts)
 
         private int Depth { get; } = (parent?.Depth ?? 0) + 1;
 
-        /// <summary>True if at most one of the two is executed.</summary>
+        /// <summary>True if this branch and the other branch can never both be executed.</summary>
         internal bool Excludes(Branch other)
         {
             for (Branch own = this; own != other; (own, other) = own.Depth > other.Depth ? (own.Parent!, other) : (own, other.Parent!))

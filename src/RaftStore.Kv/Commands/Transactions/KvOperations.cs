@@ -1,14 +1,14 @@
 namespace RaftStore.Kv.Commands.Transactions;
 
-/// <summary>The operations of one branch of a transaction, in order. Each sees what those before it wrote.</summary>
+/// <summary>The operations of one branch of a transaction, in order. Each operation sees the writes of the earlier operations.</summary>
 public sealed class KvOperations
 {
     private readonly List<ReadOnlyMemory<byte>> _commands = [];
 
-    /// <summary>The number of operations.</summary>
+    /// <summary>The number of operations in this branch.</summary>
     public int Count => _commands.Count;
 
-    /// <summary>False if a key is empty or too long. Such an operation is not added.</summary>
+    /// <summary>False if an operation had an empty or overlong key. That operation was not added.</summary>
     public bool HasValidKeys { get; private set; } = true;
 
     /// <summary>The length of the longest value, in bytes.</summary>
@@ -17,7 +17,7 @@ public sealed class KvOperations
     /// <summary>True if no operation can change anything.</summary>
     public bool OnlyReads { get; private set; } = true;
 
-    /// <summary>The length of <see cref="Write"/>.</summary>
+    /// <summary>The number of bytes that <see cref="Write"/> writes.</summary>
     internal int EncodedBytes => _commands.Sum(command => sizeof(int) + command.Length);
 
     /// <summary>Adds a put; its condition must be <see cref="KvCondition.None"/>.</summary>

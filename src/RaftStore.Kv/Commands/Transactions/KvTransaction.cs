@@ -12,12 +12,12 @@ namespace RaftStore.Kv.Commands.Transactions;
 ///     each operation: u32 length, then a put or a delete without a condition, a range delete, a read, or a transaction
 /// </code>
 /// </remarks>
-/// <param name="compares">All of them, including those of nested transactions, see the state before the transaction.</param>
+/// <param name="compares">The comparisons. All of them, including nested ones, see the state before the transaction.</param>
 /// <param name="success">Executed if all comparisons hold, or if there are none.</param>
-/// <param name="failure">Executed if one does not hold.</param>
+/// <param name="failure">Executed if any comparison fails.</param>
 public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperations success, KvOperations failure) : IKvCommand
 {
-    /// <summary>The most comparisons, and the most operations in each branch. As in etcd, a nested transaction may have what its parent leaves.</summary>
+    /// <summary>The most comparisons, and the most operations per branch. As in etcd, a nested transaction gets what its parent leaves unused.</summary>
     public const int MaxOperations = 128;
 
     internal const byte Kind = 7;
@@ -35,8 +35,8 @@ public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperation
     /// <summary>True if no branch can change anything. Then the transaction can be answered by <see cref="Reads.KvReader.Read(KvTransaction)"/>.</summary>
     public bool OnlyReads => success.OnlyReads && failure.OnlyReads;
 
-    /// <summary>Checks that it is plain: it has at most <see cref="HardLimits.MaxPlainOperations"/> parts, and changes no key twice. The HTTP API accepts only
-    /// plain transactions, as did the rules before version 4.</summary>
+    /// <summary>Checks that the transaction is plain: it has at most <see cref="HardLimits.MaxPlainOperations"/> parts, and changes no key twice. The HTTP API
+    /// accepts only plain transactions, as did the rules before version 4.</summary>
     /// <returns>The error, or null.</returns>
     public string? Check() => TransactionPlan.Read(Encode(), out TransactionPlan plan) ?? plan.CheckPlain();
 

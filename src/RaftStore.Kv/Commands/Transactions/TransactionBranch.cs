@@ -4,7 +4,7 @@ using RaftStore.Kv.Mvcc;
 
 namespace RaftStore.Kv.Commands.Transactions;
 
-/// <summary>The branch of a transaction that is executed. All comparisons, including those of nested transactions, see the state before it.</summary>
+/// <summary>The executed branch of a transaction. All comparisons, including nested ones, see the state before the transaction.</summary>
 internal sealed class TransactionBranch(TransactionPlan plan)
 {
     private const int MinPrefetched = 8;
@@ -18,19 +18,19 @@ internal sealed class TransactionBranch(TransactionPlan plan)
     /// <summary>The size of <see cref="Seen"/> in a result, in bytes.</summary>
     internal long SeenBytes { get; private set; }
 
-    /// <summary>The commands to execute, each with the branch if it is a nested transaction.</summary>
+    /// <summary>The commands to execute. A nested transaction comes with its chosen branch.</summary>
     internal (ReadOnlyMemory<byte> Command, TransactionBranch? Nested)[] Operations { get; private set; } = [];
 
-    /// <summary>After <see cref="Prefetch"/>: for each operation, the leaf of its key if it is a put. Null for a short branch.</summary>
+    /// <summary>Set by <see cref="Prefetch"/>: for each put, the index leaf of its key, by operation number. Null for a short branch.</summary>
     internal IndexNode[]? LikelyLeaves { get; private set; }
 
     /// <summary>Looks up the keys of all puts together. Only the writer's thread may call it.</summary>
     internal void Prefetch(VersionStore store) => LikelyLeaves = Operations.Length < MinPrefetched ? null
         : store.Index.FindLeaves(Array.ConvertAll(Operations, operation => PutCommand.KeyOf(operation.Command)));
 
-    /// <summary>Compares while it is enumerated. It pauses between batches of the keys of a range.</summary>
-    /// <param name="maxSeenBytes">Counts down what <see cref="Seen"/> holds here and in nested branches. Below 0, nothing more is copied, and the transaction
-    /// must be refused.</param>
+    /// <summary>Evaluates the comparisons as the caller enumerates. It yields between batches of a range's keys.</summary>
+    /// <param name="maxSeenBytes">The remaining byte budget for <see cref="Seen"/> here and in nested branches. Once the budget is negative, nothing more is
+    /// copied, and the transaction must be refused.</param>
     internal IEnumerable Choose(VersionStore store, ChangeId asOf, StrongBox<long> maxSeenBytes)
     {
         for (int i = 0; i < plan.Compares.Length && FailedCompare < 0; i++)
@@ -65,7 +65,7 @@ internal sealed class TransactionBranch(TransactionPlan plan)
         }
     }
 
-    /// <summary>The result of the transaction, given those of its operations.</summary>
+    /// <summary>Builds the transaction's result from the results of its operations.</summary>
     internal KvResult Result(long revision, IReadOnlyList<KvResult> parts)
         => new(FailedCompare < 0 ? KvStatus.Done : KvStatus.ComparisonFailed, revision, 0, Math.Max(0, FailedCompare), Seen) { Parts = parts };
 }

@@ -37,7 +37,7 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
 
     KvResult ICommand<TransactionCommand>.Apply(AppliedEntry entry)
     {
-        // No node proposes this. But it can be decoded, and must not stop the store.
+        // No node proposes a non-plain transaction before rules version 4. But such an entry can be decoded, so it must not stop the store.
         if (entry.State.Rules < RulesVersion.V4 && _plan.CheckPlain() is not null)
         {
             return entry.Unchanged(KvStatus.RangeTooLarge);
@@ -50,7 +50,7 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
     /// <summary>Decodes a transaction in a borrowed buffer, which the result must not refer to.</summary>
     private static T Inspect<T>(ReadOnlySpan<byte> bytes, Func<string?, TransactionPlan, T> inspect)
     {
-        // The shared pool would keep a long buffer for each thread and core.
+        // Long buffers are not rented, because the shared pool would keep one for each thread and core.
         byte[]? borrowed = bytes.Length <= MaxBorrowedBytes ? ArrayPool<byte>.Shared.Rent(bytes.Length) : null;
         Memory<byte> copy = (borrowed ?? new byte[bytes.Length]).AsMemory(0, bytes.Length);
         bytes.CopyTo(copy.Span);

@@ -12,13 +12,13 @@ namespace RaftStore.Kv.Commands.Transactions;
 /// <param name="asOf">The state before the transaction.</param>
 /// <param name="limits">The active limits.</param>
 /// <param name="readable">The revisions that can be read.</param>
-/// <param name="state">The state that it changes; null for a transaction that only reads, outside the log.</param>
+/// <param name="state">The state that the transaction changes; null for a transaction that only reads, outside the log.</param>
 internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimits limits, RevisionLimits readable, KvState? state = null)
 {
-    /// <summary>One entry may write this much, or a sixteenth of the quota. What it replaces stays in memory until the entry is over.</summary>
+    /// <summary>One entry may write this many bytes, or a sixteenth of the quota. The replaced versions stay in memory until the entry ends.</summary>
     private const long MaxPutBytes = 32 << 20;
 
-    /// <summary>A deferred read takes at most this much more in a result than in the command.</summary>
+    /// <summary>A deferred read takes at most this many more bytes in a result than in the command.</summary>
     private const int DeferredBytes = 64;
 
     private static readonly Comparer<byte[]> KeyOrder = Comparer<byte[]>.Create((left, right) => left.AsSpan().SequenceCompareTo(right));
@@ -26,16 +26,16 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     /// <summary>Before rules version 3, the result holds all items, so their size must be known in advance.</summary>
     private readonly bool _measuresRanges = state is { Rules: < RulesVersion.V3 };
 
-    /// <summary>The keys to put so far, each with the size of its item in a result. Only if ranges are limited.</summary>
+    /// <summary>The keys to put so far, each with the size of its item in a result. Filled only if ranges are limited.</summary>
     private readonly List<(byte[] Key, long ResultBytes)> _puts = [];
 
     /// <summary>The keys to delete so far.</summary>
     private readonly List<KeyRange> _deletes = [];
 
-    /// <summary>The lease of each key that gets another one.</summary>
+    /// <summary>The target lease of each put that moves its key to another lease.</summary>
     private readonly List<long> _leased = [];
 
-    /// <summary>Keys of ranges to compare, to delete and to return. Operations on one key do not count.</summary>
+    /// <summary>The number of keys in the ranges to compare, delete and return. Single-key operations do not count.</summary>
     private long _rangeKeys;
     private long _resultBytes;
     private long _putBytes;
@@ -47,14 +47,14 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     /// <summary>After <see cref="Check"/>: why the transaction must be refused, or <see cref="KvStatus.Done"/>.</summary>
     internal KvStatus Status { get; private set; }
 
-    /// <summary>After <see cref="Check"/>: how much of its ranges the result may hold.</summary>
+    /// <summary>After <see cref="Check"/>: the budget for range items that the result may hold inline.</summary>
     internal InlineBudget Inline => _measuresRanges
         ? InlineBudget.Unlimited : InlineBudget.Default with { Bytes = Math.Min(InlineBudget.Default.Bytes, HardLimits.MaxResultBytes - _resultBytes) };
 
     private bool CountsKeys => _measuresRanges || limits.MaxRangeKeys != KvLimits.None;
 
-    /// <summary>Does the work while it is enumerated, with pauses.</summary>
-    /// <param name="chosen">A new branch of the plan.</param>
+    /// <summary>Chooses the branch and checks it against the limits as the caller enumerates. Each yield is a chance to pause.</summary>
+    /// <param name="chosen">A new branch object for the plan, which this method fills in.</param>
     internal IEnumerable Check(TransactionPlan plan, TransactionBranch chosen)
     {
         if (CountsKeys && ((_rangeKeys = CountCompared(plan)) > limits.MaxRangeKeys
@@ -78,12 +78,12 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     private long CountCompared(TransactionPlan plan) => plan.Compares.Sum(compare => compare.Range is { } range ? store.Count(range, asOf) : 0)
         + plan.Success.Concat(plan.Failure).Sum(operation => operation.Nested is { } nested ? CountCompared(nested) : 0);
 
-    /// <summary>True if a put keeps the key's value or lease, or names the lease that ends with the key's version.</summary>
+    /// <summary>True if a put keeps the key's value or lease, or names a single-key lease, which ends when its key changes.</summary>
     private bool NeedsOldVersion(in PutCommand put) => put.KeepsValue || put.Lease.Kind == PutLeaseKind.Kept
         || (put.Lease.Kind == PutLeaseKind.Existing && state!.Leases.Find(put.Lease.Number) is { IsSingleKey: true });
 
     /// <summary>True if an operation changes a key whose old version a later put needs. Puts are checked against the state before the transaction.</summary>
-    /// <param name="needed">The keys of such puts after this branch. It gets those of the branch.</param>
+    /// <param name="needed">The keys whose old version a put after this branch needs. The method adds the keys that this branch's puts need.</param>
     private bool ChangesNeededKey(TransactionBranch branch, SortedSet<byte[]> needed)
     {
         foreach ((ReadOnlyMemory<byte> command, TransactionBranch? nested) in Enumerable.Reverse(branch.Operations))
@@ -205,7 +205,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
             return KvStatus.Done;
         }
 
-        // A read of the latest revision also sees what the transaction itself has put. One that is not simple looks at every key of its range.
+        // A read of the latest revision also sees the transaction's own puts. A query that is not IsSimple scans every key of its range.
         KeyRange range = query.Range;
         List<(byte[] Key, long ResultBytes)> seen = query.Revision == 0 && !query.CountOnly ? _puts.FindAll(put => range.Contains(put.Key)) : [];
         long limit = query.CountOnly ? 0 : query.Limit == 0 ? long.MaxValue : query.Limit;
@@ -213,7 +213,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
         _rangeKeys += query.IsSimple ? Math.Min(limit, count) : count;
         if (_measuresRanges)
         {
-            // Other keys move up into the limit in place of those that the transaction has changed. Rules version 1 overlooks that, and counts unwanted values.
+            // Keys that the transaction changed make room for other keys within the limit. Rules version 1 ignores that, and also counts unrequested values.
             bool isV1 = state!.Rules < RulesVersion.V2;
             RangeSet? changed = !isV1 && query.Revision == 0 ? new([.. _deletes, .. seen.Select(put => KeyRange.Only(put.Key))]) : null;
             _resultBytes += seen.Sum(put => put.ResultBytes)
