@@ -16,7 +16,7 @@ public sealed class RaftStoreServer : IAsyncDisposable
 {
     private const int ReadyPollMs = 10;
 
-    /// <summary>How long the node may finish pending work when it stops. No acknowledged write is lost if that is too short.</summary>
+    /// <summary>How long a stopping node may take to finish pending work. No acknowledged write is lost if the timeout expires.</summary>
     private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(10);
 
     private readonly ServerSettings _settings;
@@ -75,7 +75,7 @@ public sealed class RaftStoreServer : IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(options);
 
-        // On the thread pool, so that the server's background work does not capture the caller's synchronization context.
+        // Start on the thread pool, so that the server's background work does not capture the caller's synchronization context.
         return Task.Run(
             () => StartAsync(options.ToSettings(), options.LoggerFactory, options.FileSystem ?? FileSystems.Default, null, null, cancellationToken),
             cancellationToken);
@@ -110,7 +110,7 @@ public sealed class RaftStoreServer : IAsyncDisposable
     }
 
     /// <summary>Transfers leadership, finishes the open requests, syncs the log and stops.</summary>
-    /// <param name="cancellationToken">Ends the wait, not the shutdown.</param>
+    /// <param name="cancellationToken">Cancels only the wait; the shutdown continues.</param>
     /// <returns>A task that ends like <see cref="Completion"/>.</returns>
     public Task StopAsync(CancellationToken cancellationToken = default)
     {
@@ -122,7 +122,7 @@ public sealed class RaftStoreServer : IAsyncDisposable
     public async ValueTask DisposeAsync() => await StopAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
     /// <summary>Starts a server for a program that owns its process.</summary>
-    /// <param name="onFatal">Called on the failing thread before anything is cleaned up, so it also works when memory has run out.</param>
+    /// <param name="onFatal">Called on the failing thread before anything is cleaned up, so the callback also works when memory has run out.</param>
     internal static async Task<RaftStoreServer> StartAsync(
         ServerSettings settings, ILoggerFactory loggers, IFileSystem files, IProcessTuning? tuning, Action<Exception>? onFatal, CancellationToken cancellation)
     {
@@ -201,7 +201,7 @@ public sealed class RaftStoreServer : IAsyncDisposable
 
     private async Task RunAsync()
     {
-        // The continuation must not run inline: a fatal error cancels the token on one of the node's threads, and the shutdown waits for those.
+        // The continuation must not run inline: a fatal error cancels the token on one of the node's threads, and the shutdown waits for that thread.
         TaskCompletionSource stopping = new(TaskCreationOptions.RunContinuationsAsynchronously);
         Stopping.Register(stopping.SetResult);
         await stopping.Task;
@@ -217,7 +217,7 @@ public sealed class RaftStoreServer : IAsyncDisposable
 
     private async Task ShutDownAsync()
     {
-        // Another node takes over while the last requests finish, so that the clients of the other nodes hardly notice. A failed node waits for nothing.
+        // Transfer leadership while the last requests finish, so that the clients of the other nodes hardly notice. A failed node does not wait.
         bool hasFailed = _failure is not null;
         Task transfer = hasFailed ? Task.CompletedTask : _host.TransferLeadershipAsync();
         await _app.StopAsync(new CancellationToken(canceled: hasFailed));

@@ -3,42 +3,42 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Server;
 
-/// <summary>The options of an embedded <see cref="RaftStoreServer"/>. With only a data directory, it is a cluster of one on free loopback ports.</summary>
-/// <remarks>The server validates them like the flags of <c>raftstore</c>, so an error may name the flag that an option stands for. It reads neither the
-/// <c>RAFTSTORE_</c> variables of the flags nor <c>appsettings.json</c>.</remarks>
+/// <summary>The options of an embedded <see cref="RaftStoreServer"/>. The defaults give a one-node cluster on free loopback ports.</summary>
+/// <remarks>The server validates the options like the flags of <c>raftstore</c>, so an error may name the flag that an option stands for. The server reads
+/// neither the flags' <c>RAFTSTORE_</c> environment variables nor <c>appsettings.json</c>.</remarks>
 public sealed class RaftStoreServerOptions
 {
     /// <summary>The node's data directory, created if it is missing (<c>--data</c>). One server at a time can use it.</summary>
     public required string DataDirectory { get; init; }
 
-    /// <summary>The node's name: 1 to 63 letters, digits, '.', '_' or '-' (<c>--name</c>). Required in a cluster of several; otherwise <c>n1</c>.</summary>
+    /// <summary>The node's name: 1 to 63 letters, digits, '.', '_' or '-' (<c>--name</c>). Required with several members; defaults to <c>n1</c>.</summary>
     public string? Name { get; init; }
 
-    /// <summary>Where to serve clients, as <c>http://ADDRESS:PORT</c> (<c>--listen</c>). Port 0, the default, picks a free port; a member of a cluster of
-    /// several needs a fixed one.</summary>
+    /// <summary>Where to serve clients, as <c>http://ADDRESS:PORT</c> (<c>--listen</c>). Port 0, the default, picks a free port. In a cluster with several
+    /// members, the port must be fixed.</summary>
     public string ListenUrl { get; init; } = "http://127.0.0.1:0";
 
     /// <summary>Where to serve the other nodes, as <c>ADDRESS:PORT</c> (<c>--peer-listen</c>). By default this node's entry in
     /// <see cref="InitialCluster"/>, or else a free loopback port.</summary>
     public string? PeerListenAddress { get; init; }
 
-    /// <summary>The initial members of a new cluster, including this node: the peer address of each, as <c>HOST:PORT</c>, by name (<c>--cluster</c>).
-    /// Null for a cluster of one.</summary>
+    /// <summary>The initial members of a new cluster, including this node (<c>--cluster</c>). Maps each name to a peer address, as <c>HOST:PORT</c>. Null for a
+    /// one-node cluster.</summary>
     public IReadOnlyDictionary<string, string>? InitialCluster { get; init; }
 
-    /// <summary>The node's memory budget in bytes, from 128 MiB to 1 TiB (<c>--max-memory</c>). By default the node plans with all the memory that the
-    /// process may use, so set it if the process has other large needs.</summary>
+    /// <summary>The node's memory budget in bytes, from 128 MiB to 1 TiB (<c>--max-memory</c>). The default is all the memory that the process may use, so set
+    /// a budget if the rest of the process needs much memory.</summary>
     public long? MaxMemoryBytes { get; init; }
 
-    /// <summary>Any other flag of <c>raftstore</c>, by its name without the dashes: <c>["request-timeout"] = "2s"</c>. A flag here overrides the option
-    /// that stands for it. <c>docs/reference/flags.md</c> lists them.</summary>
+    /// <summary>Any other flag of <c>raftstore</c>, by its name without the dashes: <c>["request-timeout"] = "2s"</c>. A flag here overrides the corresponding
+    /// option. <c>docs/reference/flags.md</c> lists the flags.</summary>
     public IDictionary<string, string> Flags { get; init; } = new Dictionary<string, string>();
 
-    /// <summary>Holds the data directory; null for <see cref="FileSystems.Default"/>. Certificates and the audit log are always on the real disk.</summary>
+    /// <summary>The data directory's file system; null for <see cref="FileSystems.Default"/>. Certificates and the audit log use the real disk.</summary>
     public IFileSystem? FileSystem { get; init; }
 
-    /// <summary>Receives the server's log; by default nothing is logged. Its loggers must not block, because the node's event loop calls them. The server
-    /// does not dispose of it.</summary>
+    /// <summary>Receives the server's log; by default nothing is logged. Its loggers must not block, because the node's event loop calls them. The server does
+    /// not dispose of the factory.</summary>
     public ILoggerFactory LoggerFactory { get; init; } = NullLoggerFactory.Instance;
 
     /// <summary>Validates the options.</summary>

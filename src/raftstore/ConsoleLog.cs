@@ -22,14 +22,14 @@ internal static partial class ConsoleLog
         logging.Services.Configure<ConsoleLoggerOptions>(console => console.QueueFullMode = ConsoleLoggerQueueFullMode.DropWrite);
         logging.AddFilter("Microsoft", LogLevel.Warning);
 
-        // It would print a stack trace when startup fails. The program's last line says why and what to do; ServerLog keeps the trace for debugging.
+        // The host would log a stack trace when startup fails. The program's last line says why and what to do; ServerLog keeps the trace for debugging.
         logging.AddFilter("Microsoft.Extensions.Hosting", LogLevel.None);
 
         // Kestrel's errors concern single connections: each client that is cut off would fill a page of the log.
         logging.AddFilter("Microsoft.AspNetCore.Server.Kestrel", LogLevel.Critical);
         logging.AddFilter("Microsoft.AspNetCore.Server.Kestrel.Http2", LogLevel.None);
 
-        // It would log each refused call.
+        // The gRPC library would log each refused call.
         logging.AddFilter("Grpc", LogLevel.Critical);
 
         // If this category logs anything, the framework creates an Activity and a scope for every request. The API logs failed requests itself.

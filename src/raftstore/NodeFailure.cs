@@ -20,7 +20,7 @@ internal readonly record struct NodeFailure(int ExitCode, string Line)
     /// <summary>A write or a sync to disk failed.</summary>
     public const int LogWrite = 4;
 
-    /// <summary>A safety rule is broken, an entry could not be applied, or memory ran out.</summary>
+    /// <summary>A safety invariant was violated, a log entry could not be applied, or memory ran out.</summary>
     public const int Invariant = 5;
 
     /// <summary>Maps an exception to its failure.</summary>

@@ -4,22 +4,22 @@ using RaftStore.Node;
 
 namespace RaftStore.Daemon;
 
-/// <summary>Tunes a process that runs one node and nothing else: it forces a collection before a snapshot is loaded, and chooses the threads' scheduling
-/// policy on Linux.</summary>
-/// <remarks>Under SCHED_BATCH a thread that wakes up does not preempt a running one. If all cores are busy, it then finds several requests instead of one,
-/// which saves up to half of the CPU time. With a single client, preemption gives lower latency. See ADR 18.</remarks>
+/// <summary>Tunes a process that runs one node and nothing else: it forces a collection before a snapshot is loaded, and chooses the threads' scheduling policy
+/// on Linux.</summary>
+/// <remarks>Under SCHED_BATCH a thread that wakes up does not preempt a running one. If all cores are busy, the woken thread then handles several requests at
+/// once, which saves up to half of the CPU time. With a single client, preemption gives lower latency. See ADR 18.</remarks>
 internal sealed partial class ProcessTuning : IProcessTuning
 {
     /// <summary>With fewer idle cores than this, the machine is busy.</summary>
     private const double Busy = 0.5;
 
-    /// <summary>With this many, it is no longer busy. The gap between the two keeps the policy from switching back and forth.</summary>
+    /// <summary>With this many idle cores, the machine is no longer busy. The gap between the two thresholds keeps the policy from flapping.</summary>
     private const double Relaxed = 0.8;
 
-    /// <summary>With this many pending requests on average, a thread that waits finds several of them.</summary>
+    /// <summary>With this many pending requests on average, batching pays off: a thread that waits for its turn finds several requests.</summary>
     private const double Many = 1.5;
 
-    /// <summary>With fewer than this, it does not.</summary>
+    /// <summary>With fewer pending requests than this on average, batching no longer pays off.</summary>
     private const double Few = 0.5;
 
     private const int OtherPolicy = 0;
@@ -35,7 +35,7 @@ internal sealed partial class ProcessTuning : IProcessTuning
     /// <summary>True while the load calls for SCHED_BATCH.</summary>
     public bool IsBatch { get; private set; }
 
-    // There may be memory for only one state, and the collector might free the dropped one too late.
+    // There may be memory for only one copy of the store, and the garbage collector might free the discarded copy too late.
     public void CollectGarbage() => GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
 
     public void OnLoadSampled(double idleCores, int requests)
@@ -49,10 +49,10 @@ internal sealed partial class ProcessTuning : IProcessTuning
 
         try
         {
-            // Threads that start later inherit it from those that start them.
+            // Threads that start later inherit the policy from the thread that starts them.
             foreach (string thread in _mayChoose ? Directory.EnumerateDirectories(OwnThreads) : [])
             {
-                // It does not matter if this is not allowed, or if the thread has just ended.
+                // Ignore failures: changing the policy may be forbidden, or the thread may have just ended.
                 int priority = 0;
                 _ = SetPolicy(int.Parse(Path.GetFileName(thread), CultureInfo.InvariantCulture), isBatch ? BatchPolicy : OtherPolicy, ref priority);
             }
@@ -65,11 +65,11 @@ internal sealed partial class ProcessTuning : IProcessTuning
         }
     }
 
-    /// <param name="thread">Its id; 0 for the calling thread.</param>
+    /// <param name="thread">The thread's id; 0 for the calling thread.</param>
     [LibraryImport("libc", EntryPoint = "sched_getscheduler")]
     private static partial int GetPolicy(int thread);
 
-    /// <param name="thread">Its id.</param>
+    /// <param name="thread">The thread's id.</param>
     /// <param name="policy">The policy.</param>
     /// <param name="priority">The only field of <c>struct sched_param</c>; 0 for these policies.</param>
     [LibraryImport("libc", EntryPoint = "sched_setscheduler")]

@@ -17,16 +17,16 @@ internal static partial class Program
     /// <summary>How long a dying process waits for its last line to be written.</summary>
     private const int LastLineMs = 1000;
 
-    /// <summary>What a shell reports for a process ended by SIGTERM.</summary>
+    /// <summary>The exit code that a shell reports for a process ended by SIGTERM.</summary>
     private const int SecondSignalExitCode = 128 + 15;
 
     /// <returns>An exit code; <c>raftstore --help</c> lists them.</returns>
     private static async Task<int> Main(string[] args)
     {
-        // A reload during the start must not end the process.
+        // A SIGHUP (reload) during startup must not end the process.
         using var ignoreHangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal => signal.Cancel = true);
 
-        // Complete a socket operation on the thread that notices it: waking another one costs more. The runtime reads this when it makes the first socket.
+        // Complete socket operations inline, because waking another thread costs more. The runtime reads this variable when it creates the first socket.
         Environment.SetEnvironmentVariable("DOTNET_SYSTEM_NET_SOCKETS_INLINE_COMPLETIONS", "1");
 
         string configurationFile = Path.Combine(AppContext.BaseDirectory, "appsettings.json");
@@ -57,7 +57,7 @@ internal static partial class Program
         }
     }
 
-    /// <summary>Runs the server until the first SIGTERM or SIGINT stops it. A second one ends the process at once. SIGHUP reloads the certificates.</summary>
+    /// <summary>Runs the server until SIGTERM or SIGINT stops it. A second signal ends the process at once. SIGHUP reloads the certificates.</summary>
     private static async Task RunAsync(ServerSettings settings, ILoggerFactory loggers)
     {
         ILogger log = loggers.CreateLogger("RaftStore.Host");
@@ -80,7 +80,7 @@ internal static partial class Program
         }
         catch (OperationCanceledException) when (stop.IsCancellationRequested)
         {
-            // A signal ended the start.
+            // A signal cancelled the startup.
         }
 
         void OnStopSignal(PosixSignalContext context)
@@ -107,7 +107,7 @@ internal static partial class Program
         }
     }
 
-    /// <summary>Sends a state as sd_notify(3) describes it. Microsoft's package for systemd does so only if the parent process has that name.</summary>
+    /// <summary>Notifies systemd as described in sd_notify(3). Microsoft's systemd package does so only if the parent process is named systemd.</summary>
     private static void Notify(string state, ILogger log)
     {
         if (Environment.GetEnvironmentVariable("NOTIFY_SOCKET") is not { Length: > 0 } path)

@@ -1,7 +1,7 @@
 namespace RaftStore.Server.Connections;
 
-/// <summary>Decodes the host of an HTTP/2 request, without the scheme that etcd 3.4's client puts in front of it. Kestrel reads <c>:authority</c> with it, and
-/// would otherwise refuse every such request.</summary>
+/// <summary>Decodes the host of an HTTP/2 request, and strips the scheme that etcd 3.4's client puts in front of the host. Kestrel uses this encoding for
+/// <c>:authority</c>, and would otherwise refuse that client's requests.</summary>
 internal sealed class AuthorityEncoding : ASCIIEncoding
 {
     private static ReadOnlySpan<byte> Mark => "://"u8;

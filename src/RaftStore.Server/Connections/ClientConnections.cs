@@ -12,13 +12,13 @@ internal sealed class ClientConnections
     /// <summary>How long a connection may be idle.</summary>
     public static readonly TimeSpan KeepAliveTimeout = TimeSpan.FromMinutes(2);
 
-    /// <summary>What an open HTTP/2 stream costs. The streams of one connection may take a 64th of the memory.</summary>
+    /// <summary>The memory that an open HTTP/2 stream takes. The streams of one connection may take a 64th of the node's memory.</summary>
     private const int StreamBytes = 8 << 10;
 
-    /// <summary>What a connection with an unfinished request costs. All connections may take an eighth of the memory.</summary>
+    /// <summary>The memory that a connection with an unfinished request takes. All connections together may take an eighth of the node's memory.</summary>
     private const int ConnectionBytes = 24 << 10;
 
-    /// <summary>The most connections to <c>--metrics-listen</c>. They come out of the reserve of open files.</summary>
+    /// <summary>The most connections to <c>--metrics-listen</c>. They use the file descriptors that are kept in reserve.</summary>
     private const int MaxMetricsConnections = 32;
 
     private readonly NodeService _node;
@@ -28,7 +28,7 @@ internal sealed class ClientConnections
     private readonly SlowClientLimiter _slowClients;
     private readonly ConnectionLimiter _metricsLimiter;
 
-    /// <summary>Sets the limits by the settings, the memory and the files that the process may open.</summary>
+    /// <summary>Derives the limits from the settings, the memory, and the number of files that the process may open.</summary>
     public ClientConnections(NodeService node, ClientLimits clients, ServerSettings settings, ILoggerFactory loggers)
     {
         (_node, _clients, _settings, _log) = (node, clients, settings, loggers.CreateLogger("RaftStore.Http"));
@@ -38,7 +38,7 @@ internal sealed class ClientConnections
         int limit = OpenFiles.MaxConnections(wanted, OpenFiles.Count(), OpenFiles.Limits());
         string source = limit < wanted ? "the limit on open files, ulimit -n" : wanted < settings.MaxConnections ? "--max-memory" : "--connection-limit";
 
-        // Kestrel's own limit counts each address of --listen separately, but they all share the memory and the open files.
+        // Kestrel's own limit counts each address of --listen separately, but all addresses share the memory and the open files.
         Limiter = new ConnectionLimiter(limit, source, _log);
         _metricsLimiter = new ConnectionLimiter(MaxMetricsConnections, "on --metrics-listen", _log);
     }
@@ -52,7 +52,7 @@ internal sealed class ClientConnections
     /// <summary>True if a request came to <c>--metrics-listen</c>.</summary>
     public static bool IsForMetrics(HttpContext context) => context.Features.Get<MetricsFeature>() is not null;
 
-    /// <summary>Sets up an address.</summary>
+    /// <summary>Adds the connection middleware to a listening address.</summary>
     public void Configure(ListenOptions endpoint)
     {
         if (_settings.MetricsListen.Any(url => new Uri(url).Port == endpoint.IPEndPoint?.Port))
@@ -104,7 +104,7 @@ internal sealed class ClientConnections
         }
     }
 
-    /// <summary>A gRPC client sends calls on a connection as soon as it has the server's first frame. Until then it uses the other nodes.</summary>
+    /// <summary>Delays HTTP until the node is serving. A gRPC client uses the other nodes until it receives this server's first frame.</summary>
     private async Task StartWhenServingAsync(ConnectionContext connection, ConnectionDelegate next)
     {
         await _node.WaitUntilServingAsync(connection.ConnectionClosed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

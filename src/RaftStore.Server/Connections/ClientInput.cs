@@ -5,18 +5,17 @@ using RaftStore.Services.Limits;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Reads a connection's requests. The server does not change threads to read: it uses the one that serves all sockets or, after a response, the
-/// event loop's. A client that never stops sending must not block these, so after a while its reads move to the thread pool. Belongs to one
-/// connection.</summary>
+/// <summary>Reads the requests of one connection. Kestrel reads inline: on the thread that serves all sockets or, after a response, on the event loop. A client
+/// that never stops sending must not block those threads, so after a while its reads move to the thread pool.</summary>
 internal sealed class ClientInput(PipeReader input, ClientMeter? meter, RecentClients clients) : PipeReader
 {
-    /// <summary>Reads before the thread changes. An ordinary request takes one or two.</summary>
+    /// <summary>How many reads may run inline before reading moves to the thread pool. An ordinary request takes one or two reads.</summary>
     public const int ReadsAtOnce = 64;
 
     private int _reads;
     private int _noted;
 
-    /// <summary>True during the TLS handshake. That is slow, so every read moves to the thread pool.</summary>
+    /// <summary>True during the TLS handshake. The handshake is slow, so every read moves to the thread pool.</summary>
     public bool IsInHandshake { get; set; }
 
     /// <inheritdoc/>

@@ -54,7 +54,7 @@ internal sealed class ClientOutput : PipeWriter, IDuplexPipe, IEvictable
     /// <inheritdoc/>
     public override long UnflushedBytes => _transport.Output.UnflushedBytes;
 
-    /// <summary>Inserts itself between a new connection and the server.</summary>
+    /// <summary>Inserts a new instance between a new connection and Kestrel.</summary>
     /// <returns>The connection's permit, to dispose of when it ends; null if its client has too many connections.</returns>
     public static IDisposable? Attach(ConnectionContext connection, SlowClientLimiter slowClients, ClientLimits limits, RecentClients recent)
     {
@@ -67,10 +67,10 @@ internal sealed class ClientOutput : PipeWriter, IDuplexPipe, IEvictable
     }
 
     /// <inheritdoc/>
-    /// <remarks>Not on this thread: the server holds a lock while it flushes.</remarks>
+    /// <remarks>The connection is aborted on the thread pool, because Kestrel holds a lock while it flushes.</remarks>
     public void Evict() => ThreadPool.UnsafeQueueUserWorkItem(static connection => connection.Abort(), _connection, preferLocal: false);
 
-    /// <summary>Gives the client <see cref="ClientSockets.ShortStallTimeout"/> from now on. Not thread-safe.</summary>
+    /// <summary>Lowers the connection's stall timeout to <see cref="ClientSockets.ShortStallTimeout"/>. Not thread-safe.</summary>
     public void ShortenTimeout()
     {
         if (_hasShortTimeout || _connection.Features.Get<IConnectionSocketFeature>() is not { } feature)

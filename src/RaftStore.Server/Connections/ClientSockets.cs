@@ -5,22 +5,22 @@ using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Lets the kernel close a connection whose client stops reading. Kestrel's minimum rate is not enough: it counts from the start of the
-/// connection, so a client that took two megabytes at once, into the kernel's buffers, may then stop reading for half an hour.</summary>
+/// <summary>Lets the kernel close a connection whose client stops reading. Kestrel's minimum rate is not enough: it counts from the start of the connection, so
+/// a client whose kernel buffers took two megabytes at once may then stop reading for half an hour.</summary>
 internal static class ClientSockets
 {
-    /// <summary>How long a client may read nothing while data waits for it. A client that reads a steady 10 kB/s frees its receive buffer, and so counts
-    /// as reading, every 13.2 s over loopback (measured), and more often over a network, where packets are smaller.</summary>
+    /// <summary>How long a client may read nothing while data waits for it. The server sees progress only when the client frees its receive buffer. At a steady
+    /// 10 kB/s that happens every 13.2 s over loopback (measured), and more often over a network, where packets are smaller.</summary>
     public static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(20);
 
     /// <summary>The timeout while many responses are unread. A client that reads a steady 30 kB/s frees its receive buffer in time.</summary>
     public static readonly TimeSpan ShortStallTimeout = TimeSpan.FromSeconds(5);
 
-    /// <summary>How much unsent data the kernel buffers. Without a limit it takes 4 MiB per connection. With a larger limit, a slow reader counts as
-    /// reading less often (every 22.8 s with 128 KiB).</summary>
+    /// <summary>How much unsent data the kernel may buffer. Without a limit it buffers 4 MiB per connection. With a larger limit, the server sees a slow
+    /// reader's progress less often (every 22.8 s with 128 KiB).</summary>
     private const int MaxUnsentBytes = 32 << 10;
 
-    // Linux constants, from netinet/tcp.h. Accepted connections inherit them from the listening socket.
+    // Linux constants, from netinet/tcp.h. Accepted connections inherit these options from the listening socket.
     private const int ProtocolTcp = 6;
     private const int TcpUserTimeout = 18;
     private const int TcpNotSentLowWater = 25;

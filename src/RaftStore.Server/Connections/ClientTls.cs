@@ -16,7 +16,7 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
     /// <summary>HTTP/1.1 can announce the end of a connection only in a response. A connection that is idle for this long is closed without notice.</summary>
     private const int IdleMs = 1000;
 
-    /// <summary>True if this request should be the last of its connection.</summary>
+    /// <summary>True if the CA of the client's certificate was removed, so the connection should close after this request.</summary>
     public static bool IsDistrusted(HttpContext context) => context.Features.Get<Trusted>() is { End.IsCancellationRequested: true };
 
     /// <summary>Adds TLS to a listening address.</summary>
@@ -45,7 +45,7 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
             ServerCertificateContext = current.Certificate,
             EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
 
-            // Until the node serves, HTTP/2 connections wait. Probes offer HTTP/1.1 too, and gRPC clients do not.
+            // Until the node is serving, HTTP/2 connections must wait, so prefer HTTP/1.1. Probes offer HTTP/1.1; gRPC clients offer only HTTP/2.
             ApplicationProtocols = node.IsServing
                 ? [SslApplicationProtocol.Http2, SslApplicationProtocol.Http11] : [SslApplicationProtocol.Http11, SslApplicationProtocol.Http2],
             ClientCertificateRequired = current.Authorities is not null,
@@ -71,7 +71,7 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
         Task serving = next(connection);
         await serving.WaitAsync(distrusted).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
-        // The client may have a new certificate by now, so it must lose no request. Streams never end by themselves.
+        // Close gracefully, because the client may have a new certificate and must not lose requests. Streams never end, so abort them after a timeout.
         if (!await EndsWithinAsync(IdleMs))
         {
             connection.Features.GetRequiredFeature<IConnectionLifetimeNotificationFeature>().RequestClose();

@@ -5,13 +5,13 @@ using RaftStore.Cluster.Limits;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Limits the number of connections, and shares them fairly. At the limit, a new connection replaces one of the address that holds the most. So a
-/// client that leaks connections does not shut out probes and other clients. Thread-safe.</summary>
+/// <summary>Limits the number of connections, and shares them fairly. At the limit, a new connection evicts a connection of the address that has the most
+/// connections. So a client that leaks connections does not shut out probes and other clients. Thread-safe.</summary>
 /// <param name="limit">The most connections.</param>
-/// <param name="source">What has set the limit, for the log.</param>
+/// <param name="source">Where the limit comes from, for the log.</param>
 internal sealed class ConnectionLimiter(int limit, string source, ILogger log)
 {
-    /// <summary>An address loses a connection to one of its own only if that has been idle for this long, in milliseconds.</summary>
+    /// <summary>A new connection evicts a connection from the same address only if the old connection has been idle this long, in milliseconds.</summary>
     private const int MinIdleMs = 1000;
 
     private readonly Lock _gate = new();
@@ -25,11 +25,11 @@ internal sealed class ConnectionLimiter(int limit, string source, ILogger log)
     /// <summary>The number of open connections.</summary>
     public int Count { get; private set; }
 
-    /// <summary>How many connections were refused or replaced.</summary>
+    /// <summary>How many connections were refused or evicted.</summary>
     public long ClosedCount => Interlocked.Read(ref _closedCount);
 
     /// <summary>Counts a connection until the result is disposed of.</summary>
-    /// <returns>Null if it must be closed.</returns>
+    /// <returns>Null if the connection is refused.</returns>
     public IDisposable? TryAcquire(ConnectionContext connection, IPAddress address)
     {
         Slot? replaced = null;
@@ -59,8 +59,8 @@ internal sealed class ConnectionLimiter(int limit, string source, ILogger log)
         return slot;
     }
 
-    /// <summary>Counts a connection that is closed because of a limit, and logs that now and then.</summary>
-    /// <param name="held">How many connections the address with the most has.</param>
+    /// <summary>Counts a connection that is closed because of a limit, and writes a throttled log line.</summary>
+    /// <param name="held">The highest number of connections that any one address has.</param>
     public void NoteLimit(string limitSource, int limitCount, IPAddress address, int held)
     {
         long closed = Interlocked.Increment(ref _closedCount);
@@ -85,7 +85,7 @@ internal sealed class ConnectionLimiter(int limit, string source, ILogger log)
         }
     }
 
-    /// <summary>Marks a request's connection as busy until it is disposed of.</summary>
+    /// <summary>Marks a request's connection as busy until this struct is disposed of.</summary>
     internal readonly struct Usage : IDisposable
     {
         private readonly Slot? _slot;
@@ -97,7 +97,7 @@ internal sealed class ConnectionLimiter(int limit, string source, ILogger log)
 
     private sealed class Slot(ConnectionLimiter limiter, IPAddress address, ConnectionContext connection) : IDisposable
     {
-        // Weak, because ConnectionPermits relies on the garbage collector.
+        // The reference is weak so that an abandoned connection can be collected: ConnectionPermits relies on that.
         private readonly WeakReference<ConnectionContext> _connection = new(connection);
         private int _requests;
 

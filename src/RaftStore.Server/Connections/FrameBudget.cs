@@ -2,8 +2,8 @@ using System.Buffers.Binary;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Limits the HTTP/2 frames of one connection that cause work but ask for nothing (RFC 9113 §10.5). No limit on requests sees them, and Kestrel
-/// handles any number. It reads only the frames' headers; whether they are valid is Kestrel's business.</summary>
+/// <summary>Limits the HTTP/2 frames of one connection that cause work but ask for nothing (RFC 9113 §10.5). Request limits do not count these frames,
+/// and Kestrel accepts any number of them. This class reads only the frame headers; Kestrel validates the frames.</summary>
 /// <remarks>
 /// <code>
 ///  0  u24  bytes after this header, big-endian
@@ -15,7 +15,7 @@ namespace RaftStore.Server.Connections;
 /// <param name="maxStreams">How many streams the connection may have open.</param>
 internal sealed class FrameBudget(int maxStreams)
 {
-    /// <summary>Ordinary clients send a few such frames a second.</summary>
+    /// <summary>How many useless frames a client may send per second. Ordinary clients send only a few.</summary>
     public const int WastePerSecond = 1000;
 
     private const int PrefaceBytes = 24;
@@ -24,13 +24,13 @@ internal sealed class FrameBudget(int maxStreams)
     private const byte PaddedFlag = 8;
     private const int MaxPaddingBytes = 256;
 
-    /// <summary>Space for every setting there is. A longer frame repeats them, and counts as several.</summary>
+    /// <summary>The size of a SETTINGS frame with room for every setting. A longer frame must repeat settings, and counts as several frames.</summary>
     private const int MaxSettingsBytes = 64;
 
-    /// <summary>For each stream, a client may set a priority, open a window and cancel it, whatever the server sends.</summary>
+    /// <summary>The control frames that a client may always send per stream: a priority, a window update and a reset.</summary>
     private const int RepliesPerStream = 3;
 
-    /// <summary>The shortest data frame has ten bytes, and a client may reply to it with two window updates.</summary>
+    /// <summary>The server allows one control frame per this many bytes sent: a data frame has at least ten bytes and earns two window updates.</summary>
     private const int SentBytesPerReply = 5;
 
     private readonly byte[] _header = new byte[HeaderBytes];
@@ -62,18 +62,18 @@ internal sealed class FrameBudget(int maxStreams)
     /// <remarks>A client may open all its streams at once, before any is served.</remarks>
     public bool IsFlood => _isGrpcClient ? _waste > WastePerSecond : _waste + _rapidResets > WastePerSecond || _unservedStreams > maxStreams + WastePerSecond;
 
-    /// <summary>Says that a stream has turned out to be a request. Until then it counts as waste, because Kestrel drops malformed ones. Thread-safe.</summary>
+    /// <summary>Records that a stream is a valid request. Until then the stream counts as waste, because Kestrel drops malformed ones. Thread-safe.</summary>
     public void NoteRequest() => Interlocked.Increment(ref _requests);
 
-    /// <summary>Says that a gRPC call was admitted. From now on the client may cancel any number of calls: it could as well let them run, and closing the
-    /// connection would fail all its other calls. Thread-safe.</summary>
+    /// <summary>Records that a gRPC call was admitted. From now on the client may cancel any number of calls: letting the calls run would cost no less, and
+    /// closing the connection would fail all the client's other calls. Thread-safe.</summary>
     public void NoteGrpcCall() => _isGrpcClient = true;
 
-    /// <summary>Counts the frames in the next bytes from the client, which may begin and end anywhere.</summary>
+    /// <summary>Counts the frames in the next bytes from the client. The bytes may begin or end in the middle of a frame.</summary>
     /// <param name="read">Bytes that arrived together.</param>
-    /// <param name="sentBytes">All that the server has sent so far.</param>
+    /// <param name="sentBytes">How many bytes the server has sent so far.</param>
     /// <param name="nowMs">A monotonic time.</param>
-    /// <returns>False if this is a flood.</returns>
+    /// <returns>False if the client is flooding the connection.</returns>
     public bool TryTake(in ReadOnlySequence<byte> read, long sentBytes, long nowMs)
     {
         if (nowMs / 1000 != _second)

@@ -2,11 +2,11 @@ using System.Runtime.InteropServices;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Serves a POST or PUT without a body behind nginx. By default, 1.22 forwards it as HTTP/1.0 without a length, which Kestrel refuses.</summary>
+/// <summary>Serves a POST or PUT without a body behind nginx 1.22, whose default is to forward it as HTTP/1.0 without a length. Kestrel refuses that.</summary>
 internal static class Http10Requests
 {
-    /// <summary>Turns such a request into HTTP/1.1, where a missing length means no body. Only if it is the last of its connection: so nothing that follows
-    /// can be taken for another request.</summary>
+    /// <summary>Rewrites an HTTP/1.0 POST or PUT without a length as HTTP/1.1, where a missing length means no body. The request must have <c>Connection:
+    /// close</c>, so that no bytes after it can be mistaken for another request.</summary>
     /// <param name="received">The first bytes of a connection, which Kestrel has not read yet.</param>
     public static void AllowMissingLength(ReadOnlyMemory<byte> received)
     {

@@ -5,13 +5,13 @@ using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Lets HTTP/1.1 and HTTP/2 share a port without TLS. The server learns the protocol from TLS, and without it takes every connection for HTTP/1.1.
-/// So this looks at the first bytes, and for HTTP/2 sets the features that TLS would have set.</summary>
+/// <summary>Lets HTTP/1.1 and HTTP/2 share a port without TLS. Kestrel learns the protocol from TLS, and assumes HTTP/1.1 otherwise. So this class inspects the
+/// first bytes, and for HTTP/2 sets the features that TLS would have set.</summary>
 internal static class Http2Detection
 {
     private static readonly Http2OverTls Http2 = new();
 
-    /// <summary>How every HTTP/2 connection begins. No HTTP/1.1 request does.</summary>
+    /// <summary>The first bytes of every HTTP/2 connection. No HTTP/1.1 request begins with them.</summary>
     private static ReadOnlySpan<byte> Preface => "PRI "u8;
 
     /// <summary>Waits for a new connection's first bytes, and leaves them unread.</summary>

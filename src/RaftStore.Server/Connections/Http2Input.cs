@@ -9,7 +9,7 @@ namespace RaftStore.Server.Connections;
 internal sealed class Http2Input(ConnectionContext connection, IDuplexPipe transport, ClientOutput output, FrameBudget budget, ILogger log)
     : PipeReader, IDuplexPipe
 {
-    /// <summary>How long reading pauses before a flood is closed.</summary>
+    /// <summary>How long reading pauses before a flooding connection is closed.</summary>
     private const int PauseMs = 1000;
 
     private const int PollIntervalMs = 10;
@@ -25,8 +25,8 @@ internal sealed class Http2Input(ConnectionContext connection, IDuplexPipe trans
     /// <inheritdoc/>
     public PipeWriter Output => transport.Output;
 
-    /// <summary>Inserts itself before the server if the connection uses HTTP/2.</summary>
-    /// <param name="maxStreams">How many streams it may have open.</param>
+    /// <summary>Inserts a new instance in front of Kestrel if the connection uses HTTP/2.</summary>
+    /// <param name="maxStreams">How many streams the connection may have open.</param>
     public static void Attach(ConnectionContext connection, int maxStreams, ILogger log)
     {
         if (Http2Detection.IsHttp2(connection))
@@ -80,7 +80,7 @@ internal sealed class Http2Input(ConnectionContext connection, IDuplexPipe trans
     /// <inheritdoc/>
     public override ValueTask CompleteAsync(Exception? exception = null) => transport.Input.CompleteAsync(exception);
 
-    /// <summary>Frames are read faster than calls are admitted. So a gRPC client that cancels its first calls needs a moment to be known as one.</summary>
+    /// <summary>Waits before closing: frames are read before calls are admitted, so a gRPC client that cancels its first calls looks like a flood.</summary>
     private async Task CloseIfFloodAsync(CancellationToken cancellationToken)
     {
         for (int waitedMs = 0; budget.IsFlood && waitedMs < PauseMs; waitedMs += PollIntervalMs)

@@ -1,6 +1,6 @@
 namespace RaftStore.Server.Connections;
 
-/// <summary>Limits connections by the number of files that the process may open. The runtime ends a process that runs out of them.</summary>
+/// <summary>Limits connections by the number of files that the process may open. The runtime ends a process that runs out of file descriptors.</summary>
 internal static class OpenFiles
 {
     /// <summary>Files kept free for the log, snapshots, peers, and libraries that are loaded later.</summary>
@@ -9,7 +9,7 @@ internal static class OpenFiles
     private const string LineStart = "Max open files";
 
     /// <summary>How many client connections to allow.</summary>
-    /// <param name="open">Files that are open now. Each loaded library is one or two.</param>
+    /// <param name="open">Files that are open now. Each loaded library takes one or two descriptors.</param>
     /// <param name="limits">The lines of <c>/proc/self/limits</c>; empty if there is no such file.</param>
     /// <returns><paramref name="wanted"/>, or fewer if the process may not open that many files.</returns>
     public static int MaxConnections(int wanted, int open, IEnumerable<string> limits)

@@ -4,8 +4,8 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Closes a connection at shutdown if it still waits for its first bytes or its TLS handshake. Kestrel would wait for it. Dispose of it when HTTP
-/// takes over.</summary>
+/// <summary>Closes a connection at shutdown if the connection still waits for its first bytes or its TLS handshake; otherwise it would delay Kestrel's
+/// shutdown. Dispose of this object when HTTP takes over.</summary>
 internal sealed class OpeningConnection : IDisposable
 {
     private readonly CancellationTokenRegistration _shutdown;

@@ -2,16 +2,15 @@ using System.Net;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Counts connections whose client reads more slowly than responses are written. Each holds memory until the client reads or the connection
-/// is closed, so their number is limited, and one client cannot take every permit.</summary>
-/// <param name="maxPermits">The most such connections.</param>
+/// <summary>Counts connections whose client reads more slowly than responses are written. Each holds memory until the client reads or the connection is closed,
+/// so their number is limited, and one client cannot take every permit.</summary>
+/// <param name="maxPermits">The maximum number of slow connections.</param>
 internal sealed class SlowClientLimiter(int maxPermits)
 {
-    /// <summary>The most memory such a connection holds: the server's 64 KiB buffer, as much again for the next write, what was read ahead, and so
-    /// on.</summary>
+    /// <summary>The most memory that a slow connection holds: Kestrel's 64 KiB buffer, 64 KiB for the next write, the read-ahead, and other overhead.</summary>
     private const int PermitBytes = 160 << 10;
 
-    /// <summary>While more connections than this wait, all of them get <see cref="ClientSockets.ShortStallTimeout"/>.</summary>
+    /// <summary>While there are more slow connections than this, all of them get <see cref="ClientSockets.ShortStallTimeout"/>.</summary>
     private const int MaxWithLongTimeout = 16;
 
     private readonly Lock _gate = new();
@@ -21,11 +20,11 @@ internal sealed class SlowClientLimiter(int maxPermits)
     private readonly HashSet<ClientOutput> _withLongTimeout = [];
     private int _count;
 
-    /// <summary>The number of permits for a process with this much memory: they may use an eighth of it, 128 MiB at most.</summary>
+    /// <summary>The number of permits for a process with this much memory. Slow connections may use an eighth of the memory, up to 128 MiB.</summary>
     public static int MaxPermitsFor(long memoryBytes) => (int)(Math.Min(memoryBytes / 8, 128L << 20) / PermitBytes);
 
     /// <summary>Checks whether a long response may begin.</summary>
-    /// <returns>Null, or the refusal to return; the connection is closed after it.</returns>
+    /// <returns>Null, or the error to respond with. The connection is closed after the error.</returns>
     public static Problem? Check(HttpContext context)
     {
         if (context.Features.Get<ClientOutput>() is not { HasCapacity: false })
@@ -37,7 +36,7 @@ internal sealed class SlowClientLimiter(int maxPermits)
         return new Problem(ProblemType.Overloaded, "This client has too many unread responses. Read those first, or try again later.");
     }
 
-    /// <summary>Whether this client has fewer permits than are left for all other clients.</summary>
+    /// <summary>True if the client holds fewer permits than are still free.</summary>
     public bool HasCapacity(IPAddress client)
     {
         lock (_gate)
@@ -47,7 +46,7 @@ internal sealed class SlowClientLimiter(int maxPermits)
     }
 
     /// <summary>Takes a permit for a client that the server must wait for.</summary>
-    /// <returns>False if no permit is free; otherwise <see cref="Leave"/> returns it.</returns>
+    /// <returns>False if no permit is free. Otherwise the caller must release the permit with <see cref="Leave"/>.</returns>
     public bool TryEnter(ClientOutput connection)
     {
         lock (_gate)

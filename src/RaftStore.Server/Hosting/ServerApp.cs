@@ -18,7 +18,7 @@ namespace RaftStore.Server.Hosting;
 /// <summary>Builds the web application: Kestrel with its limits, the services and the APIs.</summary>
 internal static class ServerApp
 {
-    /// <summary>The longest request line. It has space for any key of 10 KiB; longer ones may need a transaction.</summary>
+    /// <summary>The longest request line. It has space for any key of 10 KiB; longer keys may need a transaction.</summary>
     private const int MaxRequestLineBytes = 32 << 10;
 
     private const int MaxRequestHeaderBytes = 32 << 10;
@@ -27,10 +27,10 @@ internal static class ServerApp
     /// <summary>The most that is read ahead on a connection while a request is being served, pipelined requests included.</summary>
     private const int MaxReadAheadBytes = 16 << 10;
 
-    /// <summary>The least: what the server's buffers hold.</summary>
+    /// <summary>The minimum read-ahead, which is the size of one Kestrel buffer.</summary>
     private const int MinReadAheadBytes = 4 << 10;
 
-    /// <summary>A process with little memory reads ahead so little that this many connections with unfinished requests fill a sixteenth of it.</summary>
+    /// <summary>With little memory, the read-ahead shrinks so that this many connections with unfinished requests fill a sixteenth of the memory.</summary>
     private const int UnfinishedRequests = 2000;
 
     private static readonly TimeSpan HeadersTimeout = TimeSpan.FromSeconds(10);
@@ -41,7 +41,7 @@ internal static class ServerApp
     private static readonly Encoding Digits = new DigitsEncoding();
     private static readonly Encoding Authority = new AuthorityEncoding();
 
-    /// <summary>Builds the app; starts and writes nothing.</summary>
+    /// <summary>Builds the app without starting it or writing to disk.</summary>
     public static WebApplication Build(ServerSettings settings, NodeHost host, ILoggerFactory loggers)
     {
         // Lines must end with CR LF: some parsers end a header at a bare LF and others do not. Kestrel has only a process-wide switch for that.
@@ -66,7 +66,7 @@ internal static class ServerApp
         AddServices(builder.Services, settings, loggers);
         builder.Services.AddApi();
 
-        // By then every request has its outcome. What is left are clients that do not finish sending or reading.
+        // After this timeout every request has an outcome. Only clients that never finish sending or reading remain.
         builder.Services.Configure<HostOptions>(options => options.ShutdownTimeout = TimeSpan.FromMilliseconds(settings.RequestTimeoutMs + 500));
         WebApplication app = builder.Build();
         app.UseApi();

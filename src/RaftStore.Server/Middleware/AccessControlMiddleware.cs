@@ -53,7 +53,7 @@ internal sealed class AccessControlMiddleware(
         return problem;
     }
 
-    /// <summary>The method and the path, without a key: the entry has its own field for keys.</summary>
+    /// <summary>The audit entry's action: the method and the path. Keys are omitted, because the entry has a separate field for them.</summary>
     private static string ActionOf(HttpContext context, ApiRequest request) => request.Permission == RequiredPermission.Keys
         ? $"{context.Request.Method} {((RouteEndpoint)context.GetEndpoint()!).RoutePattern.RawText!.Split("/{")[0]}"
         : $"{context.Request.Method} {request.Target.Path}";

@@ -8,7 +8,7 @@ namespace RaftStore.Server.Middleware;
 /// <param name="Policy">The policy of the request's endpoint.</param>
 internal sealed record ApiRequest(RequestTarget Target, EndpointPolicy Policy)
 {
-    /// <summary>The permission that the request requires: that of its endpoint, unless the handler asks for more.</summary>
+    /// <summary>The permission that the request requires. It is the endpoint's permission, unless the handler asks for more.</summary>
     public RequiredPermission Permission { get; init; } = Policy.Permission!.Value;
 
     /// <summary>The 405 error, if the path has endpoints only for other methods.</summary>
@@ -29,7 +29,7 @@ internal sealed record ApiRequest(RequestTarget Target, EndpointPolicy Policy)
     /// <summary>The context for calls to the services.</summary>
     public ServiceCall Call => new(Caller, Permission) { Guard = Guard, Audit = Audit };
 
-    /// <summary>True if anybody could have sent the request, so it must not take shared memory.</summary>
+    /// <summary>True if the request may come from an unauthenticated client. Such a request must not take shared memory.</summary>
     public bool IsPublic => Permission == RequiredPermission.None || Caller.Refusal is not null;
 
     /// <summary>The feature of a request that has passed <see cref="ExactRoutingMiddleware"/>.</summary>

@@ -2,11 +2,11 @@ using System.Net;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>A request's body while it arrives. If it arrives at once, it is copied once. Otherwise its pieces are kept as they come, so that memory is
-/// used only for what has arrived, and joined at the end. The caller can ask for free space in front of it. One thread at a time; it can be reused.</summary>
+/// <summary>Buffers a request body. A body that arrives at once is copied once. Otherwise the pieces are kept separately and joined at the end, so that only
+/// the bytes received take memory. The caller can ask for free space in front of the body. Reusable, but not thread-safe.</summary>
 internal sealed class BodyBuffer(RequestBodyBudget arriving) : IDisposable
 {
-    /// <summary>Small enough for the garbage collector's ordinary heap.</summary>
+    /// <summary>The size of a piece. It is small enough to stay off the large object heap.</summary>
     private const int PieceBytes = 64 << 10;
 
     private readonly List<byte[]> _pieces = [];
@@ -28,7 +28,7 @@ internal sealed class BodyBuffer(RequestBodyBudget arriving) : IDisposable
 
     /// <summary>Starts a body.</summary>
     /// <param name="prefixBytes">Free bytes to leave in front of the body.</param>
-    /// <param name="reader">Where it comes from.</param>
+    /// <param name="reader">The source of the body.</param>
     /// <param name="client">The client's address.</param>
     public void Begin(int prefixBytes, PipeReader reader, IPAddress? client)
     {
@@ -39,7 +39,7 @@ internal sealed class BodyBuffer(RequestBodyBudget arriving) : IDisposable
 
     /// <summary>Adds bytes of the body.</summary>
     /// <param name="isLast">True if nothing follows.</param>
-    /// <returns>False if there is no memory for another incomplete body, or for more of this one. None of the bytes were taken then.</returns>
+    /// <returns>False if there is no memory for another incomplete body, or for more of this body. In that case no bytes were added.</returns>
     public bool TryAppend(in ReadOnlySequence<byte> bytes, bool isLast)
     {
         if (!isLast || _pieces.Count > 0)

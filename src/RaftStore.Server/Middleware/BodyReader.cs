@@ -3,8 +3,8 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Reads the bodies of all requests. Each endpoint sets its own limit (<see cref="EndpointPolicy.BodyLimit"/>); all of them share the memory
-/// for bodies that are still arriving.</summary>
+/// <summary>Reads the bodies of all requests. Each endpoint sets its own limit (<see cref="EndpointPolicy.BodyLimit"/>); all endpoints share the memory for
+/// bodies that are still arriving.</summary>
 internal sealed class BodyReader(ServerSettings settings) : IDisposable
 {
     /// <summary>How long a response has to reach the client before its connection is aborted.</summary>
@@ -13,7 +13,7 @@ internal sealed class BodyReader(ServerSettings settings) : IDisposable
     private readonly RequestBodyBudget _arriving = new(
         RequestBodyBudget.MaxBytesFor(settings.MaxMemoryBytes), TimeProvider.System, () => GC.GetTotalMemory(false) > settings.MaxMemoryBytes / 4 * 3);
 
-    /// <summary>Bytes of the bodies that have arrived in part.</summary>
+    /// <summary>The total bytes of all partly received bodies.</summary>
     public long ArrivingBytes => _arriving.Bytes;
 
     /// <summary>Makes a buffer to read into.</summary>
@@ -23,7 +23,7 @@ internal sealed class BodyReader(ServerSettings settings) : IDisposable
     public void Dispose() => _arriving.Dispose();
 
     /// <summary>Reads a whole JSON document, without parsing it.</summary>
-    /// <returns>Null if <paramref name="body"/> holds it; otherwise the error to respond with.</returns>
+    /// <returns>Null if <paramref name="body"/> holds the document; otherwise the error to respond with.</returns>
     public ValueTask<Problem?> ReadJsonAsync(HttpContext context, EndpointPolicy policy, BodyBuffer body) => MediaTypes.IsJson(context.Request.ContentType)
         ? ReadAsync(context, policy, body)
         : ValueTask.FromResult<Problem?>(
@@ -31,7 +31,7 @@ internal sealed class BodyReader(ServerSettings settings) : IDisposable
 
     /// <summary>Reads a whole body.</summary>
     /// <param name="prefixBytes">Free bytes to leave in front of the body.</param>
-    /// <returns>Null if <paramref name="body"/> holds it; otherwise the error to respond with.</returns>
+    /// <returns>Null if <paramref name="body"/> holds the whole body; otherwise the error to respond with.</returns>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<Problem?> ReadAsync(HttpContext context, EndpointPolicy policy, BodyBuffer body, int prefixBytes = 0)
     {
@@ -53,7 +53,7 @@ internal sealed class BodyReader(ServerSettings settings) : IDisposable
 
         if (http.ContentLength is not { } length || length > settings.MaxValueBytes)
         {
-            // The server's limit is for values of a known length. It includes the framing of chunks, and so would refuse values just below ours.
+            // Kestrel's limit suits only bodies of a known length. It also counts chunk framing, so it would refuse values just below our limit.
             RemoveKestrelLimit(context);
         }
 
@@ -98,8 +98,8 @@ internal sealed class BodyReader(ServerSettings settings) : IDisposable
         ((HttpContext)context).Abort();
     }
 
-    /// <summary>Removes the server's own limit for this body. We count bytes ourselves. After a refusal, the server reads and discards the rest for up to
-    /// five seconds, so that a client that sends everything before it reads gets a response instead of a connection reset.</summary>
+    /// <summary>Removes Kestrel's limit for this body, because this class counts the bytes itself. After a refusal, Kestrel discards the rest of the body for
+    /// up to five seconds, so that a client that sends everything before it reads gets a response instead of a connection reset.</summary>
     private static void RemoveKestrelLimit(HttpContext context)
     {
         if (context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } feature)

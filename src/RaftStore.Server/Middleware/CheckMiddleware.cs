@@ -3,7 +3,7 @@ namespace RaftStore.Server.Middleware;
 /// <summary>Middleware that either rejects a request or passes it on. It allocates nothing unless the check has to wait.</summary>
 internal abstract class CheckMiddleware(RequestDelegate next)
 {
-    /// <summary>Runs the check, and then the rest of the pipeline if it passed.</summary>
+    /// <summary>Runs the check, and then the rest of the pipeline if the check passed.</summary>
     public Task InvokeAsync(HttpContext context)
     {
         ApiRequest request = ApiRequest.Of(context);

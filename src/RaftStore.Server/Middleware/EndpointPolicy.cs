@@ -31,19 +31,19 @@ internal interface IErrorFormat
 /// lookup.</summary>
 internal sealed record EndpointPolicy
 {
-    /// <summary>What the caller must be allowed to do. The server does not start if an endpoint has none.</summary>
+    /// <summary>The permission that the caller needs. The server does not start if an endpoint leaves this unset.</summary>
     public RequiredPermission? Permission { get; init; }
 
-    /// <summary>In any other state, the response is 503.</summary>
+    /// <summary>The node state that the endpoint requires. In any other state, the response is 503.</summary>
     public RequiredNodeState NodeState { get; init; } = RequiredNodeState.Serving;
 
-    /// <summary>The value of the label <c>route</c> in metrics, or of <c>method</c> for gRPC. Endpoints may share one.</summary>
+    /// <summary>The value of the label <c>route</c> in metrics, or of <c>method</c> for gRPC. Endpoints may share a name.</summary>
     public string MetricName { get; init; } = "other";
 
     /// <summary>Checks the length of a request body.</summary>
     public BodyLimit BodyLimit { get; init; } = BodyLimits.SmallJson;
 
-    /// <summary>Null for <c>application/problem+json</c>.</summary>
+    /// <summary>The format of the endpoint's errors; null for <c>application/problem+json</c>.</summary>
     public IErrorFormat? ErrorFormat { get; init; }
 
     /// <summary>True if requests are neither rate-limited nor audited. Such an endpoint must be cheap and return no stored data.</summary>
@@ -67,8 +67,8 @@ internal sealed record EndpointPolicy
     /// <summary>True if a request may wait for other requests, as watches and locks do.</summary>
     public bool IsLongRunning { get; init; }
 
-    /// <summary>True for etcd's API. Its clients do not retry a rejected write, so a request waits for a node that is starting, and is served by one that
-    /// is stopping. Each request also extends its login.</summary>
+    /// <summary>True for etcd's API. etcd's clients do not retry a rejected write, so a starting node delays their requests and a stopping node still serves
+    /// them. Each request also extends the lifetime of its login token.</summary>
     public bool IsEtcd { get; init; }
 
     /// <summary>True for a gRPC method.</summary>

@@ -8,7 +8,7 @@ namespace RaftStore.Server.Middleware;
 /// <param name="Revision">The tag's revision; 0 means that the key does not exist.</param>
 internal readonly record struct EntityTag(bool IsGiven, bool IsAny, long Revision)
 {
-    /// <summary>True if the tag matches a key with that mod revision; 0 for a missing key.</summary>
+    /// <summary>True if the tag matches a key with the given mod revision. Pass 0 for a missing key.</summary>
     public bool Matches(long modRevision) => IsAny ? modRevision != 0 : modRevision == Revision;
 }
 
@@ -19,7 +19,7 @@ internal static class EntityTags
     public static string Format(long modRevision) => string.Create(CultureInfo.InvariantCulture, $"\"{modRevision}\"");
 
     /// <summary>Parses one header.</summary>
-    /// <returns>Null if it is valid.</returns>
+    /// <returns>The error, or null if the header is valid.</returns>
     public static Problem? TryParse(string header, StringValues values, out EntityTag tag)
     {
         tag = default;

@@ -4,8 +4,8 @@ using RaftStore.Server.Connections;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Stops DNS rebinding: a web page that makes a browser reach this node under the page's own name. That needs a foreign name, and HTTP/1.1 without
-/// TLS: browsers speak HTTP/2 only with TLS, where the certificate stops it. Ports do not matter.</summary>
+/// <summary>Prevents DNS rebinding, where a web page makes a browser reach this node under the page's host name. The attack needs a foreign host name and
+/// HTTP/1.1 without TLS: browsers use HTTP/2 only with TLS, where the certificate check stops the attack. The filter ignores ports.</summary>
 internal sealed class HostFilter
 {
     private readonly FrozenSet<string>.AlternateLookup<ReadOnlySpan<char>> _hosts;

@@ -76,7 +76,7 @@ internal static class KeyCodec
             text = rented.AsSpan(0, kept);
         }
 
-        // The framework's decoder skips white space, and so would drop a '+' of the other alphabet: check first.
+        // Check the alphabet first: the framework's decoder skips white space instead of rejecting it.
         KeyDecoding decoding = text.ContainsAnyExcept(Base64Alphabet)
             ? KeyDecoding.BadBase64
             : Base64Url.DecodeFromChars(text, target, out _, out length) switch

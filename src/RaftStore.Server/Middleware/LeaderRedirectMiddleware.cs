@@ -7,7 +7,7 @@ internal sealed class LeaderRedirectMiddleware(RequestDelegate next, NodeService
     /// <summary>The query parameter. No endpoint has a parameter of its own with this name.</summary>
     public const string Parameter = "redirect";
 
-    /// <summary>Redirects the request, or passes it on if this node leads or does not know the leader's address.</summary>
+    /// <summary>Redirects the request, or passes it on if this node is the leader or does not know the leader's address.</summary>
     public Task InvokeAsync(HttpContext context)
     {
         ApiRequest request = ApiRequest.Of(context);

@@ -4,8 +4,8 @@ using RaftStore.Raft.Membership;
 namespace RaftStore.Server.Middleware;
 
 /// <summary>The leader's name and the term as text, cached until either changes. Immutable.</summary>
-/// <remarks>They also depend on the members: a node that has just joined still reads old entries, and its leader may not be a member yet in the configuration
-/// they contain. The leader's name then appears with a later configuration.</remarks>
+/// <remarks>The texts also depend on the configuration. A node that has just joined replays old log entries, whose configuration may not include the current
+/// leader. The leader's name then becomes known with a later configuration.</remarks>
 internal sealed class LeaderTexts
 {
     /// <summary>The texts while nothing is known.</summary>
@@ -27,7 +27,7 @@ internal sealed class LeaderTexts
 
     private LeaderTexts() => TermText = "0";
 
-    /// <summary>The leader's name; null if no leader is known, or its name is not.</summary>
+    /// <summary>The leader's name; null if the leader or its name is unknown.</summary>
     public string? LeaderName { get; }
 
     /// <summary>The term, in digits.</summary>

@@ -5,13 +5,13 @@ namespace RaftStore.Server.Middleware;
 /// <summary>Media types that the API distinguishes.</summary>
 internal static class MediaTypes
 {
-    /// <summary>An item or a page.</summary>
+    /// <summary>The media type of an item or a page.</summary>
     public const string Json = "application/json";
 
     /// <summary>A stream of items, one per line.</summary>
     public const string Ndjson = "application/x-ndjson";
 
-    /// <summary>Sets the headers of a response whose parts must reach the client at once. nginx buffers all others.</summary>
+    /// <summary>Sets the headers of a response whose parts must reach the client at once. Without these headers, nginx buffers the response.</summary>
     public static void BeginStream(this HttpResponse response, string mediaType)
     {
         response.ContentType = mediaType;
@@ -26,7 +26,7 @@ internal static class MediaTypes
         return (semicolon < 0 ? type : type[..semicolon]).Trim().Equals(Json, StringComparison.OrdinalIgnoreCase);
     }
 
-    /// <summary>True if an <c>Accept</c> header names this very type (no wildcard), with a weight above zero.</summary>
+    /// <summary>True if an <c>Accept</c> header names exactly this type (no wildcard), with a weight above zero.</summary>
     public static bool Accepts(StringValues accept, string mediaType)
     {
         foreach (string? header in accept)

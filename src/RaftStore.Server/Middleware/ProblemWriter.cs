@@ -17,7 +17,7 @@ internal static class ProblemWriter
         HttpResponse response = context.Response;
         if (WriteGuardMiddleware.IsIdempotent(context.Request) && (problem.Type.Status is 429 or 503 || problem.IsOfThisNode))
         {
-            // This attempt did not reach the log. Only the log knows whether an earlier one with the same key was applied.
+            // This attempt did not reach the log. Only the log knows whether an earlier attempt with the same idempotency key was applied.
             problem = problem with { IsOutcomeUnknown = true };
         }
 

@@ -25,7 +25,7 @@ internal ref struct QueryReader(ReadOnlySpan<char> query)
 
     /// <summary>Reads a query that may have one flag and nothing else.</summary>
     /// <param name="known">The flag; null if the query must be empty.</param>
-    /// <returns>What is wrong with it, or null.</returns>
+    /// <returns>The error, or null.</returns>
     public static Problem? ParseFlag(RequestTarget target, string? known, out bool isSet)
     {
         isSet = false;
@@ -47,8 +47,7 @@ internal ref struct QueryReader(ReadOnlySpan<char> query)
         return null;
     }
 
-    /// <summary>Moves to the next parameter. Skips empty ones (<c>&amp;&amp;</c>), and the one that <see cref="LeaderRedirectMiddleware"/>
-    /// reads for all routes.</summary>
+    /// <summary>Moves to the next parameter. Skips empty parameters (<c>&amp;&amp;</c>) and the parameter of <see cref="LeaderRedirectMiddleware"/>.</summary>
     public bool Next()
     {
         bool found = Move();

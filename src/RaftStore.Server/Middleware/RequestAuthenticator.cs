@@ -18,11 +18,11 @@ internal sealed class RequestAuthenticator(Authenticator authenticator, Permissi
         && !settings.Listen.All(url => new Uri(url).IsLoopback);
 
     /// <summary>Authenticates a request.</summary>
-    /// <param name="request">If it requires no permission, its credentials are ignored.</param>
+    /// <param name="request">If the request requires no permission, its credentials are ignored.</param>
     /// <returns>The caller, and the error if the credentials are invalid.</returns>
     public ValueTask<(Caller Caller, Problem? Problem)> IdentifyAsync(HttpContext context, ApiRequest request)
     {
-        // Not through context.Connection, which every idle watch would keep in memory.
+        // Avoid context.Connection: every idle watch would keep that object in memory.
         Caller anonymous = new(0, null, context.Features.Get<IHttpConnectionFeature>()?.RemoteIpAddress);
         if (request.Permission == RequiredPermission.None)
         {

@@ -11,7 +11,7 @@ internal sealed class RequestBodyBudget : IDisposable
     /// <summary>How many bytes must arrive to count as progress.</summary>
     public const int StepBytes = 4 << 10;
 
-    /// <summary>How often a new body waits for memory before it is refused: less than a second in all.</summary>
+    /// <summary>How many times a new body waits for memory before it is refused. The waits total less than a second.</summary>
     public const int MaxRetries = 3;
 
     /// <summary>A body without progress for this long is aborted. At 10 kB/s there is progress more than twice a second.</summary>
@@ -26,7 +26,7 @@ internal sealed class RequestBodyBudget : IDisposable
     private readonly ITimer _timer;
     private readonly Lock _gate = new();
 
-    /// <summary>Ordered by their last progress, oldest first.</summary>
+    /// <summary>The arriving bodies, ordered by their last progress, oldest first.</summary>
     private readonly LinkedList<ArrivingBody> _bodies = new();
 
     private readonly Dictionary<IPAddress, long> _bytesByClient = [];
@@ -55,17 +55,17 @@ internal sealed class RequestBodyBudget : IDisposable
         }
     }
 
-    /// <summary>The limit for a machine or container with this much memory: a sixteenth of it, 64 MiB at most, but always enough for one body of the
+    /// <summary>The limit for a machine or container with this much memory: a sixteenth of the memory, 64 MiB at most, but always enough for one body of the
     /// maximum length.</summary>
     public static long MaxBytesFor(long memoryBytes) => Math.Max(Kv.HardLimits.MaxValueBytes + (1 << 20), Math.Min(memoryBytes / 16, 64L << 20));
 
     /// <inheritdoc/>
     public void Dispose() => _timer.Dispose();
 
-    /// <summary>Completes when a body that makes no progress now may be aborted to free memory for another one.</summary>
+    /// <summary>Waits long enough that a body that is stalled now may be aborted to free its memory.</summary>
     public Task WaitForRetryAsync() => Task.Delay(StallTimeoutUnderPressure, _time);
 
-    /// <summary>Reserves memory for more of a body, if necessary by aborting another one.</summary>
+    /// <summary>Reserves memory for more of a body, if necessary by aborting another body.</summary>
     /// <returns>False if there is no memory now, or this body itself was aborted.</returns>
     public bool TryReserve(ArrivingBody body, int bytes)
     {
@@ -127,7 +127,7 @@ internal sealed class RequestBodyBudget : IDisposable
     /// <summary>Stops tracking a body: it is complete, or its request has ended.</summary>
     public void Leave(ArrivingBody body)
     {
-        // Only its own request adds it to the list, so this check needs no lock.
+        // Only the body's own request adds the body to the list, so this check needs no lock.
         if (body.Node.List is not null)
         {
             lock (_gate)
@@ -157,8 +157,8 @@ internal sealed class RequestBodyBudget : IDisposable
             return slowest;
         }
 
-        // No body is stalled. Take memory from the client that holds the most, but only if it holds more than this one would: equals would keep taking it
-        // from each other.
+        // No body is stalled. Evict a body of the client that holds the most memory, but only if that client holds more than the new body's client would.
+        // Otherwise clients with equal shares would keep evicting each other.
         (IPAddress client, long held) = _bytesByClient.MaxBy(entry => entry.Value);
         return held > _bytesByClient.GetValueOrDefault(newcomer.Client) + bytes ? _bodies.First(body => body.Client.Equals(client)) : null;
     }

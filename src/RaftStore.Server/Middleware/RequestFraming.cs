@@ -4,8 +4,8 @@ using Microsoft.Extensions.Primitives;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Refuses requests whose end is ambiguous. If a proxy in front of this server read one differently, an attacker could smuggle in a second request
-/// in another client's name (RFC 9112 §11.2).</summary>
+/// <summary>Refuses requests whose end is ambiguous. If a proxy in front of this server read such a request differently, an attacker could smuggle in a second
+/// request in another client's name (RFC 9112 §11.2).</summary>
 internal static class RequestFraming
 {
     /// <summary>Checks the headers that give the body's length.</summary>
@@ -22,7 +22,7 @@ internal static class RequestFraming
         string fault;
         if (headers.ContentLength is not null || headers.ContainsKey("X-Content-Length"))
         {
-            // Kestrel prefers Transfer-Encoding and renames the other header.
+            // If both headers are present, Kestrel uses Transfer-Encoding and renames Content-Length.
             fault = "A request must not have both Content-Length and Transfer-Encoding. Send one of them.";
         }
         else if (!HttpProtocol.IsHttp11(context.Request.Protocol))

@@ -8,7 +8,7 @@ using RaftStore.Server.Connections;
 namespace RaftStore.Server.Middleware;
 
 /// <summary>Surrounds each request: writes its error, and records it in the metrics, the trace and the audit log.</summary>
-/// <remarks>These are one middleware because each middleware that awaits costs an allocation per request.</remarks>
+/// <remarks>One middleware does all this, because each middleware that awaits costs an allocation per request.</remarks>
 internal sealed class RequestScopeMiddleware(RequestDelegate next, NodeService node, CommonHeaders common, RequestTelemetry telemetry, ILoggerFactory loggers)
 {
     private readonly ILogger _log = loggers.CreateLogger("RaftStore.Http");

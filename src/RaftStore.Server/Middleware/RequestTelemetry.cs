@@ -56,7 +56,7 @@ internal sealed class RequestTelemetry
     }
 
     /// <summary>Records that a request has begun. Call <see cref="End"/> for it.</summary>
-    /// <returns>Its span, or null if nobody listens. A span names the route pattern, never a key.</returns>
+    /// <returns>The request's span, or null if there is no listener. A span names the route pattern, never a key.</returns>
     public Activity? Begin(HttpContext context, ApiRequest request)
     {
         Interlocked.Increment(ref _inFlight);
@@ -90,7 +90,7 @@ internal sealed class RequestTelemetry
             return;
         }
 
-        // A client chooses the method, so unusual ones share a label.
+        // Clients can send any HTTP method, so all unusual methods share one label value.
         int status = context.Response.StatusCode;
         KeyValuePair<string, object?> route = new("route", request.Policy.MetricName);
         KeyValuePair<string, object?> method = new("method",

@@ -10,7 +10,7 @@ internal static class ResponseMemory
     /// <summary>How much of a long response is copied out of the store at a time, unless one item is longer, in bytes.</summary>
     public const int ChunkBytes = 64 << 10;
 
-    /// <summary>When to flush: half of what Kestrel buffers before it waits for the client.</summary>
+    /// <summary>Flush after this many bytes, which is half of what Kestrel buffers before it waits for the client.</summary>
     private const int SendBytes = 32 << 10;
 
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
@@ -28,11 +28,11 @@ internal static class ResponseMemory
     public static Problem? HoldOrRefuse(this MemoryLimiter responses, HttpContext context, long bytes)
         => Keep(responses, context, bytes, responses.TryAcquire(OwnerOf(context), bytes));
 
-    /// <summary>The memory for sending items one by one over our own API. Short ones are covered by <see cref="SlowClientLimiter"/>.</summary>
+    /// <summary>The memory needed to stream items over our own API. Short items need none, because <see cref="SlowClientLimiter"/> covers them.</summary>
     public static long BytesFor(int longestItemBytes) => longestItemBytes > ChunkBytes ? longestItemBytes : 0;
 
     /// <summary>Reads a cursor once without copying values, and resets it.</summary>
-    /// <param name="maxBytes">Stops before the keys and values exceed this, but not before the first item.</param>
+    /// <param name="maxBytes">The limit for the keys and values together. The first item is included even if it exceeds the limit.</param>
     public static PageBounds Measure(this RangeCursor cursor, long maxBytes = long.MaxValue)
     {
         (int items, int longest, long bytes, int lastKeyBytes) = (0, 0, 0, 0);

@@ -14,7 +14,7 @@ internal sealed class WriteGuardMiddleware(RequestDelegate next) : CheckMiddlewa
     /// <summary>The header that acknowledges a session's results.</summary>
     public const string AckHeader = "RaftStore-Session-Ack";
 
-    /// <summary>True if a request may have these headers: it writes to the store, not to the members or the accounts.</summary>
+    /// <summary>True if a request may have the guard headers. Only writes to the store may, not changes to members or accounts.</summary>
     public static bool AppliesTo(string method, RequiredPermission permission) => ProblemWriter.IsWrite(method)
         && (permission & (RequiredPermission.Keys | RequiredPermission.Authenticated | RequiredPermission.Settings)) != RequiredPermission.None;
 

@@ -3,13 +3,13 @@ using RaftStore.Etcd;
 
 namespace RaftStore.Server.Telemetry;
 
-/// <summary>etcd's alarms. Its tools consider a member with any alarm unhealthy, so a store that is only nearly full has none.</summary>
+/// <summary>etcd's alarms. etcd's tools consider a member with any alarm unhealthy, so a store that is only nearly full raises no alarm.</summary>
 internal static class Alarms
 {
     /// <summary>The alarms that are active on a node: puts are rejected for lack of space, or its data is corrupt.</summary>
     public static IEnumerable<AlarmType> Of(NodeService node)
     {
-        // One value that is far too long does not make the store full.
+        // The rejection of one oversized value does not mean that the store is full.
         if (node.View is { } view && (view.Limits.IsReadOnly || (view.IsFull && QuotaUse.Of(view, ownBytes: 0).IsNearlyFull)))
         {
             yield return AlarmType.Nospace;

@@ -15,7 +15,7 @@ internal sealed class PrometheusExporter : IDisposable
     private readonly ConcurrentQueue<Family> _families = new();
     private readonly Lock _scrape = new();
 
-    /// <summary>Starts listening. An instrument's name is its name in Prometheus, and its tags are labels.</summary>
+    /// <summary>Starts listening to the meter. Instrument names become Prometheus metric names, and tags become labels.</summary>
     public PrometheusExporter(Meter meter)
     {
         _listener.InstrumentPublished = (instrument, listener) =>

@@ -14,7 +14,6 @@ namespace RaftStore.Server.Telemetry;
 internal sealed class ServerMetrics(
     Meter meter, NodeService node, MemoryService memory, BodyReader bodies, ClientConnections connections, ServerSettings settings, AuditLog? audit = null)
 {
-    /// <summary>Creates the instruments.</summary>
     public void Declare()
     {
         DeclareRaft();

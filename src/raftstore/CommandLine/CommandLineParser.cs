@@ -7,7 +7,7 @@ namespace RaftStore.Daemon.CommandLine;
 /// <summary>Reads the command line into settings by name. <see cref="SettingsLoader"/> interprets them.</summary>
 internal sealed class CommandLineParser
 {
-    /// <summary>Flags of etcd, and what they are called here.</summary>
+    /// <summary>Maps etcd's flags to the corresponding flags of this program.</summary>
     private static readonly Dictionary<string, string> EtcdFlags = new(StringComparer.Ordinal)
     {
         ["--data-dir"] = "--data",
@@ -53,7 +53,7 @@ internal sealed class CommandLineParser
     /// <summary>Reads the arguments.</summary>
     /// <param name="values">Receives the settings by name.</param>
     /// <param name="output">Where <c>--help</c> and <c>--version</c> write.</param>
-    /// <returns>True if the arguments asked for help or the version, which is now written; then nothing must start.</returns>
+    /// <returns>True if help or the version was requested and has been written. The server must then not start.</returns>
     /// <exception cref="SettingsException">An argument is unknown, has no value, or is given twice.</exception>
     public bool Parse(IReadOnlyList<string> arguments, List<(string Name, string Text)> values, TextWriter output)
     {

@@ -99,8 +99,8 @@ internal static partial class SettingSources
         return texts.Length == 0 || texts.Contains(null) ? null : string.Join(',', texts);
     }
 
-    /// <summary>Kubernetes sets variables for every service. For one named <c>raftstore-client</c> these include
-    /// <c>RAFTSTORE_CLIENT_SERVICE_HOST</c> and <c>RAFTSTORE_CLIENT_PORT_7400_TCP</c>. Only its value tells <c>…_PORT</c> from a misspelt setting.</summary>
+    /// <summary>True for a variable that Kubernetes sets for a service, such as <c>RAFTSTORE_CLIENT_SERVICE_HOST</c> or <c>RAFTSTORE_CLIENT_PORT_7400_TCP</c>.
+    /// A <c>…_PORT</c> variable can be told from a misspelt setting only by its value.</summary>
     private static bool IsServiceLink(string variable, string? value) => ServiceLink().IsMatch(variable)
         || (variable.EndsWith("_PORT", StringComparison.Ordinal) && value?.Split("://") is ["tcp" or "udp" or "sctp", _]);
 

@@ -9,14 +9,14 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Daemon.Recovery;
 
-/// <summary><c>raftstore recover</c>: makes a new cluster with one member from a single data directory, after a majority of the old one is lost for good. The
-/// directory's node must not be running.</summary>
+/// <summary><c>raftstore recover</c>: makes a new cluster with one member from a single data directory, after a majority of the old cluster is lost for good.
+/// The directory's node must not be running.</summary>
 internal static class RecoverCommand
 {
     /// <summary>The command's name.</summary>
     public const string Name = "recover";
 
-    /// <summary>Runs it.</summary>
+    /// <summary>Runs the command.</summary>
     /// <param name="arguments">The arguments after the name.</param>
     /// <exception cref="SettingsException">An argument is missing, unknown or malformed (exit code 2).</exception>
     /// <exception cref="DataDirectoryException">The directory is damaged, in use, or not a data directory (exit code 3).</exception>
@@ -79,7 +79,7 @@ internal static class RecoverCommand
         IFileSystem files = FileSystems.Default;
         if (!files.DirectoryExists(path))
         {
-            // Opening it would create it.
+            // Opening a missing directory would create it.
             throw new DataDirectoryException(path, -1, "there is no such directory: correct --data");
         }
 
@@ -97,7 +97,7 @@ internal static class RecoverCommand
                 $"node {state.Identity.Name} is not a member of its cluster, according to this directory: it was removed, or had not joined yet. Use another "
                 + $"member's directory");
 
-        // Each entry that is given up may have made a revision.
+        // Each discarded log entry may have created a revision.
         KvView view = state.Store.Current;
         (long, long) last = (state.Last.Index, view.Revision + state.Last.Index - view.AppliedIndex);
         NewCluster plan = NewCluster.Create(state.Identity.Name, peer, last, TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds(), bump)

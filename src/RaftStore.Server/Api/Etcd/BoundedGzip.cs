@@ -3,13 +3,13 @@ using Grpc.Net.Compression;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>gzip for gRPC requests, with a limit on what a message may grow to. The memory budget counts only the bytes that arrive.</summary>
+/// <summary>gzip for gRPC requests. It limits the decompressed size of a message, because the memory budget counts only the compressed bytes.</summary>
 internal sealed class BoundedGzip(KvService store) : ICompressionProvider
 {
-    /// <summary>What etcd allows beyond its limit for a request, in bytes.</summary>
+    /// <summary>How many bytes etcd allows a gRPC message to exceed its request size limit.</summary>
     private const int OverheadBytes = 512 << 10;
 
-    /// <summary>etcd's own limit, in bytes.</summary>
+    /// <summary>etcd's request size limit, in bytes.</summary>
     private const int RequestBytes = 1536 << 10;
 
     /// <inheritdoc/>

@@ -6,8 +6,8 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>A placeholder in a response for items that are still in the store. They are encoded from there while the client reads. To the serializers
-/// it is an empty list.</summary>
+/// <summary>A placeholder in a response for items that are still in the store. The items are encoded directly from the store while the client reads.
+/// Serializers see the placeholder as an empty list.</summary>
 internal sealed class DeferredItems : List<KeyValue>
 {
     private readonly RangeCursor _cursor;
@@ -15,13 +15,13 @@ internal sealed class DeferredItems : List<KeyValue>
 
     private DeferredItems(RangeCursor cursor) => _cursor = cursor;
 
-    /// <summary>The length of their encoding, in bytes.</summary>
+    /// <summary>The encoded length of all items, in bytes.</summary>
     public long EncodedBytes { get; private set; }
 
-    /// <summary>The encoded length of the longest, in bytes.</summary>
+    /// <summary>The encoded length of the longest item, in bytes.</summary>
     public int LongestBytes { get; private set; }
 
-    /// <summary>Reads a range for a response: at once if it is short, otherwise only its length. Then the reader must outlast the request.</summary>
+    /// <summary>Reads a short range at once. A long range is only measured and deferred, so its reader must stay open until the request ends.</summary>
     /// <returns>The items, and whether the query's limit left out some.</returns>
     public static async ValueTask<(List<KeyValue> Items, bool More)> ReadAsync(EtcdCall call, RangeCursor cursor, MemoryLimiter responses)
     {
@@ -38,7 +38,7 @@ internal sealed class DeferredItems : List<KeyValue>
         return (call.Http is null || items.EncodedBytes <= MessageMemoryLimiter.FreeBytes ? items.Read() : items, more);
     }
 
-    /// <summary>All such lists in a response.</summary>
+    /// <summary>Finds all deferred lists in a response.</summary>
     public static IEnumerable<DeferredItems> In(object? response) => response switch
     {
         RangeResponse { Kvs: DeferredItems items } => [items],
@@ -50,8 +50,8 @@ internal sealed class DeferredItems : List<KeyValue>
     /// <summary>The length of a number in protobuf, in bytes.</summary>
     public static int LengthOf(long number) => (BitOperations.Log2(unchecked((ulong)number) | 1) / 7) + 1;
 
-    /// <summary>Writes a field's tag, and its number or the length of its bytes.</summary>
-    /// <param name="field">Below 16.</param>
+    /// <summary>Writes a protobuf field's tag, followed by the field's numeric value or its length.</summary>
+    /// <param name="field">The field number, which must be below 16.</param>
     /// <returns>The rest of the span.</returns>
     public static Span<byte> WriteField(Span<byte> target, int field, long number, bool isLength)
     {
@@ -71,7 +71,7 @@ internal sealed class DeferredItems : List<KeyValue>
     public IEnumerable<KeyValue> Items() => _cursor.Items().Select(item => item.ToMessage());
 
     /// <summary>Encodes the next items, about <see cref="ResponseMemory.ChunkBytes"/>, as a repeated field.</summary>
-    /// <returns>True after the last one.</returns>
+    /// <returns>True after the last item.</returns>
     public bool WriteChunk(IBufferWriter<byte> target, int field)
     {
         int written = 0;

@@ -55,7 +55,7 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Passwo
             ? AuthService.ChangeUser(rules, name, hash, roles: []).Change! : throw EtcdErrors.Precondition("user name already exists"));
     }
 
-    /// <summary>Changes a user's password. As in etcd, one who was added without a password gets none.</summary>
+    /// <summary>Changes a user's password. As in etcd, a user who was created without a password stays without one.</summary>
     public async Task<HeaderResponse> ChangePasswordAsync(EtcdCall call, UserChangePasswordRequest request)
     {
         Problem? refused = await auth.PutUserAsync(call.Service, request.Name ?? "", roles: null, KvConditionKind.Exists,
@@ -137,7 +137,7 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Passwo
         rules.IsEnabled && request.Role == AuthRole.Root ? throw EtcdErrors.InvalidAuthManagement()
         : AuthService.RemoveRole(rules, FindRole(rules, request.Role)).Change!);
 
-    /// <summary>Grants a role a permission for a range, or replaces the one that it has.</summary>
+    /// <summary>Grants a role a permission for a range. This replaces any permission that the role has for the same range.</summary>
     public Task<HeaderResponse> GrantPermissionAsync(EtcdCall call, RoleGrantPermissionRequest request)
     {
         Permission asked = request.Perm ?? throw EtcdErrors.Invalid("permission not given");

@@ -8,6 +8,6 @@ internal readonly record struct EtcdCall(ServiceCall Service, CancellationToken 
     /// <summary>The context for calls to the services, with etcd's rules for passwords and for waiting.</summary>
     public ServiceCall Service { get; init; } = Service with { Caller = Service.Caller with { SurvivesPasswordChange = true }, WaitsForLeader = true };
 
-    /// <summary>The request that the response goes to, which may then have <see cref="DeferredItems"/>. Null for a call that the server makes itself.</summary>
+    /// <summary>The HTTP request. Only if it is set may the response have <see cref="DeferredItems"/>. Null for the server's internal calls.</summary>
     public HttpContext? Http { get; init; }
 }

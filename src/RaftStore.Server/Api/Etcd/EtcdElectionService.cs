@@ -43,7 +43,7 @@ internal sealed class EtcdElectionService(NodeService node, EtcdWaitQueue queue,
             ? new LeaderResponse { Header = found.Header, Kv = leader } : throw EtcdErrors.Unknown("election: no leader");
     }
 
-    /// <summary>Sends the leader's key, and every value that it proclaims. Then it does the same for the next leader.</summary>
+    /// <summary>Streams the current leader's key and every value that the leader proclaims, and then continues with the next leader.</summary>
     public async Task ObserveAsync(EtcdCall call, LeaderRequest request, IServerStreamWriter<LeaderResponse> responses)
     {
         for (long sent = 0; ;)

@@ -12,7 +12,7 @@ internal sealed class EtcdEndpoints(
     EtcdMethodMapper etcd, EtcdKvService keys, EtcdTxnService transactions, EtcdWatchService watches, EtcdLockService locks, EtcdElectionService elections,
     EtcdLeaseService leases, EtcdClusterService members, EtcdMaintenanceService maintenance, EtcdSnapshotService snapshots, EtcdAuthService auth)
 {
-    /// <summary>What a gRPC message may hold besides a value: a key and the other fields.</summary>
+    /// <summary>The bytes that a gRPC message may need besides a value, for a key and the other fields.</summary>
     private const int MessageOverheadBytes = 2 * HardLimits.MaxKeyBytes;
 
     /// <summary>Registers gRPC and the classes that implement etcd's services.</summary>

@@ -55,7 +55,7 @@ internal sealed class EtcdErrorFormat : IErrorFormat
         json.WriteNumber("code"u8, (int)status.StatusCode);
     });
 
-    /// <summary>Writes the last line of a stream that fails. It has the fields of etcd's own builds, and <c>code</c> as in Debian's.</summary>
+    /// <summary>Writes the error line that ends a failed stream. It has the fields of etcd's official builds, plus <c>code</c> as in Debian's build.</summary>
     public static void WriteStreamEnd(HttpResponse response, Status status) => WriteJson(response, status, json =>
     {
         int httpStatus = EtcdErrors.HttpStatus(status.StatusCode);

@@ -21,7 +21,7 @@ internal static class EtcdErrors
 
     public static RpcException TooManyRequests() => Of(StatusCode.ResourceExhausted, "too many requests");
 
-    /// <summary>The error for a response that got no permit.</summary>
+    /// <summary>The error for a response that does not fit into the memory budget.</summary>
     public static RpcException OfMemory(Problem refused) => refused.Type == ProblemType.Overloaded ? TooManyRequests()
         : Of(StatusCode.ResourceExhausted, "the response is too large for one message, or for this node's memory budget (--max-memory); read in pages");
 
@@ -29,7 +29,7 @@ internal static class EtcdErrors
 
     public static RpcException NoLeader() => Of(StatusCode.Unavailable, "no leader");
 
-    /// <summary>etcd's Go client gives a watch up after <see cref="NoLeader"/>, but resumes it on another member after this.</summary>
+    /// <summary>etcd's Go client abandons a watch after <see cref="NoLeader"/>, but resumes the watch on another member after this error.</summary>
     public static RpcException Stalled() => Of(StatusCode.Unavailable, "this member does not keep up with the cluster; use another one");
 
     public static RpcException IsLearner() => Of(StatusCode.Unavailable, "rpc not supported for learner");
@@ -56,7 +56,7 @@ internal static class EtcdErrors
 
     public static RpcException Invalid(string message) => Of(StatusCode.InvalidArgument, message);
 
-    /// <summary>An error that etcd passes on without a code of its own, as it does for locks and elections.</summary>
+    /// <summary>An error with the gRPC code Unknown, which etcd returns for locks and elections.</summary>
     public static RpcException Unknown(string message) => new(new Status(StatusCode.Unknown, message));
 
     /// <summary>The error for a caller without permission for a key.</summary>
@@ -64,7 +64,7 @@ internal static class EtcdErrors
         =>
         Of(denied.IsAuthenticated ? Permissions.Refuse(isAuthenticated: true) : Permissions.LoginEnded());
 
-    /// <summary>Maps an error of the services.</summary>
+    /// <summary>Converts an error from the services into etcd's error.</summary>
     public static RpcException Of(Problem problem)
     {
         ProblemType type = problem.Type;
@@ -99,7 +99,7 @@ internal static class EtcdErrors
         return Of(code, message);
     }
 
-    /// <summary>The HTTP status for a gRPC code, as etcd's JSON gateway has it.</summary>
+    /// <summary>The HTTP status that etcd's JSON gateway uses for a gRPC code.</summary>
     public static int HttpStatus(StatusCode code) => code switch
     {
         StatusCode.OK => StatusCodes.Status200OK,

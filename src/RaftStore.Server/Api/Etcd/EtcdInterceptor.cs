@@ -29,7 +29,7 @@ internal sealed class EtcdInterceptor(NodeService node, ServerSettings settings)
 
     /// <summary>Runs a stream.</summary>
     /// <param name="call">The call.</param>
-    /// <param name="handler">Serves it, until it is cancelled.</param>
+    /// <param name="handler">Serves the stream until the call is cancelled.</param>
     public async Task RunStreamAsync(HttpContext context, EtcdCall call, Func<EtcdCall, Task> handler)
     {
         CheckLeader(context);
@@ -71,7 +71,7 @@ internal sealed class EtcdInterceptor(NodeService node, ServerSettings settings)
         }
     }
 
-    /// <summary>All streams share one timer: Kubernetes alone opens about a hundred.</summary>
+    /// <summary>Completes when the leader is lost. All streams share one timer, because Kubernetes alone opens about a hundred streams.</summary>
     private Task WhenLeaderIsLostAsync()
     {
         lock (_gate)

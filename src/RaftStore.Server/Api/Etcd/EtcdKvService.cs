@@ -137,8 +137,8 @@ internal sealed class EtcdKvService(NodeService node, KvService store)
         return new RangeResponse { Kvs = items, More = more, Count = cursor.Count() };
     }
 
-    /// <summary>Makes the response to a command, and takes over its reader.</summary>
-    /// <param name="hasWritten">True if a failure must not look as if nothing had happened.</param>
+    /// <summary>Builds the response to a command, and takes ownership of the outcome's reader.</summary>
+    /// <param name="hasWritten">True if the command was a write. An error must then tell the client that the write was applied.</param>
     public static async ValueTask<T> RespondAsync<T>(EtcdCall call, ChangeOutcome outcome, bool hasWritten, Func<ValueTask<T>> make)
         where T : class
     {
@@ -165,7 +165,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store)
     private static ReadConstraints ConstraintsOf(RangeRequest request)
         => new(request.Serializable, Revision: request.Revision > 0 ? request.Revision : null) { ReadsKeys = true };
 
-    /// <summary>Ends a read scope now, or with the request if the response still has items in the store.</summary>
+    /// <summary>Releases the reader now or, if the response has deferred items, when the request ends.</summary>
     private static void Release(EtcdCall call, KvReader? reader, object? response)
     {
         if (reader is not null && DeferredItems.In(response).Any())

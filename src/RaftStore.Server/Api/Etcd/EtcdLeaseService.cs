@@ -122,7 +122,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
 
     private async Task<LeaseKeepAliveResponse> RenewAsync(EtcdCall call, long id)
     {
-        // The header is from before the renewal, so clients know that the lease existed at that revision.
+        // Take the header before the renewal, so that clients know that the lease existed at the header's revision.
         ResponseHeader header = node.Header();
         ChangeOutcome outcome = await leases.RenewAsync(call.Service, id);
 

@@ -15,7 +15,7 @@ namespace RaftStore.Server.Api.Etcd;
 /// <summary>etcd's service <c>Maintenance</c>. Its responses describe this node.</summary>
 internal sealed class EtcdMaintenanceService(NodeService node, KvService store, MemberService members, ServerSettings settings)
 {
-    /// <summary>The version that clients are told, without its patch number, as etcd names a cluster's version.</summary>
+    /// <summary>The cluster version reported to clients. As in etcd, its patch number is 0.</summary>
     public string ClusterVersion { get; } = $"{settings.EtcdVersion.ToString(2)}.0";
 
     private ulong Self => node.Id.Value;
@@ -64,9 +64,9 @@ internal sealed class EtcdMaintenanceService(NodeService node, KvService store, 
         });
     }
 
-    /// <summary>Lists the alarms: that the store is full, or that this node's data is wrong. They clear by themselves when the cause is gone, unless an
-    /// operator or <see cref="NodeQuota"/> has made the store read-only. As in etcd, the response to a change names the alarm that it raised or
-    /// cleared.</summary>
+    /// <summary>Lists, raises or clears alarms. An alarm means that the store is full or that this node's data is corrupt. Alarms clear by themselves when the
+    /// cause is gone, unless an operator or <see cref="NodeQuota"/> has made the store read-only. As in etcd, the response to a change names the alarm that was
+    /// raised or cleared.</summary>
     public async Task<AlarmResponse> AlarmAsync(EtcdCall call, AlarmRequest request)
     {
         bool isSet = request.Action == AlarmAction.Activate;
@@ -156,7 +156,7 @@ internal sealed class EtcdMaintenanceService(NodeService node, KvService store, 
         return read.Problem is { } refused ? throw EtcdErrors.Of(refused) : read.View!.Limits.IsReadOnly;
     }
 
-    /// <summary>The size is public. With authentication enabled it is rounded up to whole mebibytes, so that it reveals nothing about single values.</summary>
+    /// <summary>Anybody may read the store's size. With authentication enabled, the size is rounded up to whole MiB to hide the lengths of values.</summary>
     private long PublicSize() => node.View is not { } view ? 0
         : view.Table<AuthView>().IsEnabled ? ((view.UsedBytes >> 20) + 1) << 20 : view.UsedBytes;
 }

@@ -29,7 +29,7 @@ internal static class EtcdMessages
         Lease = item.Lease,
     };
 
-    /// <summary>The message for an item that may not be there.</summary>
+    /// <summary>The message for an item; null if there is no item.</summary>
     public static KeyValue? ToMessage(this KvItem? item) => item?.ToMessage();
 
     /// <summary>The keys that a key and a range end stand for.</summary>

@@ -12,14 +12,14 @@ internal sealed class EtcdMethodMapper(EtcdInterceptor interceptor, JsonGateway 
 {
     private static readonly string[] GatewayPrefixes = ["/v3", "/v3beta"];
 
-    /// <summary>A short response goes out together with the trailers.</summary>
+    /// <summary>Skips the flush, so that a short response is sent together with the trailers.</summary>
     private static readonly WriteOptions WithoutFlush = new(WriteFlags.BufferHint);
 
     private readonly List<EtcdMethod> _methods = [];
 
     /// <summary>Adds a method with one request and one response.</summary>
-    /// <param name="jsonPaths">Its paths in the JSON gateway, after the version.</param>
-    /// <remarks>On the wire, a stream of one message is the same as a unary response. But it lets the handler wait until the client has read it.</remarks>
+    /// <param name="jsonPaths">The method's paths in the JSON gateway, after the version.</param>
+    /// <remarks>It is mapped as a stream of one message, which is the same on the wire but lets the handler wait until the client has read it.</remarks>
     public EtcdMethod Unary<TRequest, TResponse>(
         Method<TRequest, TResponse> method, RequiredPermission permission, Func<EtcdCall, TRequest, Task<TResponse>> handler, params string[] jsonPaths)
         where TRequest : class, new()
@@ -137,7 +137,7 @@ internal sealed class EtcdMethodMapper(EtcdInterceptor interceptor, JsonGateway 
     }
 }
 
-/// <summary>A method of etcd's API. A convention that is added to it applies to all its endpoints, which also have it as metadata.</summary>
+/// <summary>A method of etcd's API. Conventions added to the method apply to all its endpoints. Each endpoint has the method as metadata.</summary>
 internal sealed record EtcdMethod(
     IMethod Method, string[] JsonPaths, ApiHandler HandleJson, Action<ServiceMethodProviderContext<EtcdMethodMapper>, IList<object>> AddToGrpc)
     : IEndpointConventionBuilder

@@ -30,8 +30,8 @@ internal sealed class EtcdTxnService(NodeService node, KvService store)
     private static List<KeyValue> ItemsOf(in KvResult result)
         => result.Previous is { } one ? [one.ToMessage()] : [.. result.Parts.Select(part => part.Previous!.Value.ToMessage())];
 
-    /// <summary>True if it has operations, and all are reads that may be stale. etcd also lets a transaction with only comparisons be stale; here it is
-    /// linearizable.</summary>
+    /// <summary>True if the transaction has operations, and all of them are serializable reads. A transaction with only comparisons is serializable in etcd,
+    /// but linearizable here.</summary>
     private static bool IsSerializable(TxnRequest request)
     {
         return (request.Success is [_, ..] || request.Failure is [_, ..]) && AreStaleReads(request.Success) && AreStaleReads(request.Failure);

@@ -12,10 +12,10 @@ namespace RaftStore.Server.Api.Etcd;
 /// create the same keys themselves, so both kinds of waiters share one queue.</summary>
 internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchService watches, EtcdKvService keys, EtcdTxnService transactions)
 {
-    /// <summary>The time to live of a lease that is made for a caller without one.</summary>
+    /// <summary>The time to live of the lease that is granted to a caller who passes no lease.</summary>
     private const long LeaseTtlMs = 60_000;
 
-    /// <summary>How often to retry leaving a queue. After that the lease has expired, unless its owner still renews it.</summary>
+    /// <summary>How many times to retry leaving a queue. By the last retry the lease has expired, unless its owner still renews it.</summary>
     private const int MaxLeaveRetries = 120;
 
     private static readonly TimeSpan LeaveRetryDelay = TimeSpan.FromMilliseconds(500);
@@ -23,8 +23,8 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
     /// <summary>The keys of a queue.</summary>
     public static KeyRange Under(ReadOnlyMemory<byte> name) => KeyRange.Prefix((byte[])[.. name.Span, (byte)'/']);
 
-    /// <summary>All calls with one name and lease share a key, and a later call must not write it. They coordinate through an idempotency key instead: of
-    /// <see cref="TryLeaveAsync"/> and <see cref="PinAsync"/>, only the first is applied.</summary>
+    /// <summary>Calls with the same name and lease share a queue key, which only the first call may write. So the calls coordinate through an idempotency key:
+    /// the store applies either <see cref="TryLeaveAsync"/> or <see cref="PinAsync"/>, whichever comes first.</summary>
     private static ServiceCall Idempotent(EtcdCall call, KeyValue own) => call.Service with
     {
         Caller = Caller.Cluster,
@@ -32,7 +32,7 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
     };
 
     /// <summary>Joins a queue, and waits until the caller is first.</summary>
-    /// <param name="value">What the key must hold; null to leave an existing one as it is.</param>
+    /// <param name="value">The value to store in the caller's key; null to keep the value of an existing key.</param>
     /// <returns>The caller's key, and the header of the transaction that joined.</returns>
     public async Task<(KeyValue Own, ResponseHeader Entered)> EnterAsync(EtcdCall call, ReadOnlyMemory<byte> name, long lease, ReadOnlyMemory<byte>? value)
     {
@@ -66,7 +66,7 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
                     return (own, entered.Header!);
                 }
 
-                // The call that created the key may fail at any moment, and must not delete it once this one has the lock.
+                // Pin the key: the call that created the key may fail at any moment, and must not delete it after this call has acquired the lock.
                 bool hasAnotherLeft = await PinAsync(call, own);
                 if (isOldest && await WaitForTurnAsync(call, Under(name), own))
                 {
@@ -90,7 +90,7 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
         }
     }
 
-    /// <summary>Waits until a key is the oldest of its queue. It watches only that key and the one before it, so an unlock wakes one caller.</summary>
+    /// <summary>Waits until a key is the oldest in its queue. Only the key and its predecessor are watched, so an unlock wakes one caller.</summary>
     /// <returns>False if the key is gone.</returns>
     private async Task<bool> WaitForTurnAsync(EtcdCall call, KeyRange queue, KeyValue own)
     {
@@ -126,7 +126,7 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
         }
     }
 
-    /// <summary>Keeps trying to leave after the call has failed.</summary>
+    /// <summary>Retries leaving the queue in the background after a call has failed.</summary>
     private async Task RetryLeaveAsync(Func<Task<bool>> leave)
     {
         for (int i = 0; i < MaxLeaveRetries && !node.Stopping.IsCancellationRequested; i++)
@@ -139,14 +139,14 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
         }
     }
 
-    /// <summary>Makes sure that no failed call deletes a key from now on.</summary>
-    /// <returns>True if one has already tried to.</returns>
+    /// <summary>Prevents failed calls from deleting the key from now on.</summary>
+    /// <returns>True if a failed call has already tried to delete the key.</returns>
     private async Task<bool> PinAsync(EtcdCall call, KeyValue own) =>
         (await store.WriteAsync(Idempotent(call, own), new KvTransaction([], new KvOperations(), new KvOperations()))).Problem is { } refused
         && (refused.Type == ProblemType.KeyReused ? true : throw EtcdErrors.Of(refused));
 
     /// <summary>Deletes a failed call's key, unless it is pinned.</summary>
-    /// <param name="isCreator">False if an earlier call has created the key. That one may have the lock, so the key stays if it is the oldest.</param>
+    /// <param name="isCreator">False if an earlier call created the key. That call may hold the lock, so the key stays if it is the oldest.</param>
     /// <returns>False if the cluster did not respond.</returns>
     private async Task<bool> TryLeaveAsync(ServiceCall once, KeyRange queue, KeyValue own, bool isCreator)
     {
@@ -158,7 +158,7 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
         ChangeOutcome left = await store.WriteAsync(once, new KvTransaction([isSame], isCreator ? delete : unlessOldest, new KvOperations()));
         if (left.Result.Status == KvStatus.TooManyKeys)
         {
-            // Nobody has the lock through a key that is not the oldest, so this much is safe without the idempotency key.
+            // Only the oldest key holds the lock, so deleting any other key is safe without the idempotency key.
             await store.WriteAsync(once with { Guard = null }, new KvTransaction([isSame], unlessOldest, new KvOperations()));
         }
 
@@ -166,7 +166,7 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
     }
 
     /// <summary>Applies an operation if the leader's key still exists.</summary>
-    /// <returns>Null if it does not.</returns>
+    /// <returns>Null if the leader's key is gone.</returns>
     public async Task<HeaderResponse?> IfLeaderAsync(EtcdCall call, LeaderKey leader, RequestOp then)
     {
         TxnResponse done = await TxnAsync(call, new TxnRequest
@@ -177,7 +177,7 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
         return done.Succeeded ? new HeaderResponse { Header = done.Header } : null;
     }
 
-    /// <summary>These services of etcd 3.5.30 are clients of its store, and pass its errors on without their status code.</summary>
+    /// <summary>In etcd 3.5.30, the lock and election services are clients of the store, and pass on its errors without the status code.</summary>
     private async Task<TxnResponse> TxnAsync(EtcdCall call, TxnRequest request)
     {
         try

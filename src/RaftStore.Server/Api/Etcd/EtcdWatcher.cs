@@ -8,16 +8,16 @@ namespace RaftStore.Server.Api.Etcd;
 /// <summary>One of the watches that share a <see cref="WatchSession"/>.</summary>
 internal sealed class EtcdWatcher : IDisposable
 {
-    /// <summary>A response with more bytes of keys and values is split if the client allows that.</summary>
+    /// <summary>A response with more bytes of keys and values than this is split into fragments, if the client allows fragments.</summary>
     private const long MaxFragmentBytes = 1 << 20;
 
-    /// <summary>If more revisions than this are waiting, the client is behind, and gets several in one response.</summary>
+    /// <summary>If more revisions than this are waiting, the client is behind, and gets several revisions in one response.</summary>
     private const int MaxSeparate = 32;
 
     /// <summary>The most revisions in one response, as in etcd.</summary>
     private const int MaxRevisions = 1000;
 
-    /// <summary>About what an event takes in a message besides its keys and values, in bytes.</summary>
+    /// <summary>The approximate size of an event in a message, without its keys and values, in bytes.</summary>
     private const int EventOverheadBytes = 32;
 
     private readonly CancellationTokenSource _end;
@@ -25,10 +25,10 @@ internal sealed class EtcdWatcher : IDisposable
     private readonly long _startRevision;
 
     /// <summary>Takes ownership of the stream.</summary>
-    /// <param name="id">Its id within the client's stream.</param>
+    /// <param name="id">The watch's id within the client's stream.</param>
     /// <param name="request">What the client asked for.</param>
-    /// <param name="stream">Its changes.</param>
-    /// <param name="startRevision">The store's revision at the beginning.</param>
+    /// <param name="stream">The source of the watch's changes.</param>
+    /// <param name="startRevision">The store's revision when the watch begins.</param>
     /// <param name="sessionEnd">Cancelled when the client's stream ends.</param>
     public EtcdWatcher(long id, WatchCreateRequest request, WatchStream stream, long startRevision, CancellationToken sessionEnd)
     {
@@ -52,7 +52,7 @@ internal sealed class EtcdWatcher : IDisposable
     /// <summary>Cancelled when the watch ends.</summary>
     public CancellationToken Ended { get; }
 
-    /// <summary>What to watch; null for a range without any key.</summary>
+    /// <summary>The query for a watch request; null if the requested range is empty.</summary>
     public static WatchQuery? ToQuery(WatchCreateRequest request)
     {
         KeyRange range = EtcdMessages.ToRange(request.Key.IsEmpty ? new byte[1] : request.Key, request.RangeEnd);
@@ -64,9 +64,9 @@ internal sealed class EtcdWatcher : IDisposable
         };
     }
 
-    /// <summary>Groups changes into responses. As in etcd, history from before the watch began comes in batches of <see cref="MaxRevisions"/>,
-    /// and each later revision has its own response. A revision is split only if the client allows fragments.</summary>
-    /// <returns>Each with the revision for its header, and the memory that it takes.</returns>
+    /// <summary>Groups changes into responses. As in etcd, history from before the watch began comes in batches of <see cref="MaxRevisions"/>, and each later
+    /// revision has its own response. A revision is split only if the client allows fragments.</summary>
+    /// <returns>Each response, with the revision for its header and its size in memory.</returns>
     /// <param name="isEncoded">True for gRPC, which sends the same bytes to every watch. False for JSON.</param>
     public IEnumerable<(WatchResponse Response, long Revision, long Bytes)> ToResponses(IReadOnlyList<WatchMessage> messages, bool isEncoded)
     {
@@ -74,7 +74,7 @@ internal sealed class EtcdWatcher : IDisposable
         (long bytes, int revisions) = (0, 0);
         foreach (WatchMessage message in messages)
         {
-            // Many clients refuse a message above 4 MiB, and must not get one only because they were slow.
+            // Many clients refuse a message above 4 MiB. Batching for a slow client must not produce a message of that size.
             bool isSeparate = message.Revision > _startRevision && (messages.Count <= MaxSeparate || bytes + message.Bytes > MaxFragmentBytes);
             if (events.Count > 0 && (isSeparate || revisions == MaxRevisions))
             {
@@ -110,7 +110,7 @@ internal sealed class EtcdWatcher : IDisposable
         _end.Dispose();
     }
 
-    /// <summary>Encodes a change for the first watch that sends it.</summary>
+    /// <summary>Encodes a change once, and caches the bytes for all other watches.</summary>
     private static byte[] Encode(WatchedChange change) => change.Encoded
         ??= EtcdMarshaller<WatchResponse>.Encode(new WatchResponse { Events = [ToEvent(change)] }, new((int)change.Bytes + (4 * EventOverheadBytes)));
 

@@ -123,7 +123,7 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
         }
     }
 
-    /// <param name="head">An object with at least one field. The list becomes its last.</param>
+    /// <param name="head">A JSON object with at least one field. The list is appended as the object's last field.</param>
     private static async Task WriteListAsync<T>(PipeWriter body, ReadOnlyMemory<byte> head, string name, IEnumerable<T> elements, Func<T, Task> write)
     {
         body.Write(head.Span[..^1]);
@@ -141,7 +141,7 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
         body.Write("]}"u8);
     }
 
-    /// <summary>Reads the body. An empty one is a request without fields.</summary>
+    /// <summary>Reads the body. An empty body is a request without fields.</summary>
     /// <returns>At least one message, or the problem. Both are null if this method has already written an error.</returns>
     private async ValueTask<(List<T>? Messages, Problem? Problem)> ReadAsync<T>(HttpContext context, ApiRequest request, int maxCount)
         where T : new()

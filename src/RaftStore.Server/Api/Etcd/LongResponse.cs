@@ -7,15 +7,15 @@ namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>Sends one gRPC message in chunks, as fast as the client reads. The gRPC library would buffer all of it in memory that the budget does not
 /// count.</summary>
-/// <remarks>Protobuf lets fields come in any order. So a message is what the serializer makes of it, followed by its <see cref="DeferredItems"/>.</remarks>
+/// <remarks>Protobuf lets fields come in any order. So the serializer's output is sent first, followed by the message's <see cref="DeferredItems"/>.</remarks>
 internal sealed class LongResponse
 {
-    /// <summary>The flag for compression, and the message's length.</summary>
+    /// <summary>The size of gRPC's message prefix: a compression flag and the message's length.</summary>
     private const int PrefixBytes = 5;
 
     private readonly ArrayBufferWriter<byte> _scratch = new();
 
-    /// <summary>Encoded bytes, or items with the number of their field.</summary>
+    /// <summary>The parts of the message. Each part is either encoded bytes, or deferred items with their field number.</summary>
     private readonly List<(ReadOnlyMemory<byte> Bytes, DeferredItems? Items, int Field)> _parts = [];
 
     private long _length;
@@ -25,7 +25,7 @@ internal sealed class LongResponse
     }
 
     /// <summary>Sends a response, and completes when the connection has taken all of it.</summary>
-    /// <exception cref="Kv.RevisionCompactedException">The client was too slow for a compaction, and has only a part of the message.</exception>
+    /// <exception cref="Kv.RevisionCompactedException">The revision was compacted before the client had read the whole message.</exception>
     public static async Task SendAsync<T>(HttpContext context, T response)
         where T : class, new()
     {
@@ -64,7 +64,7 @@ internal sealed class LongResponse
 
     private static async Task WriteAsync(HttpContext context, ReadOnlyMemory<byte> bytes)
     {
-        // A chunk ends with a whole item, so it is usually a little longer than it has to be.
+        // Write up to twice the chunk size at once: a chunk ends with a whole item, so it usually exceeds ChunkBytes a little.
         for (int length; !bytes.IsEmpty; bytes = bytes[length..])
         {
             length = Math.Min(bytes.Length, 2 * ResponseMemory.ChunkBytes);
@@ -110,7 +110,7 @@ internal sealed class LongResponse
         AddField(field, add);
     }
 
-    /// <summary>Adds a nested message. Its length comes first, but is only known afterwards.</summary>
+    /// <summary>Adds a nested message. The length precedes the message, but is known only after the message has been added.</summary>
     private void AddField(int field, Action addMessage)
     {
         (int position, long before) = (_parts.Count, _length);

@@ -12,24 +12,24 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
     /// <summary>Shorter messages are not charged. The limit on concurrent calls bounds their total.</summary>
     public const int FreeBytes = 4 << 10;
 
-    /// <summary>gRPC's clients take less than 2 GiB in one message.</summary>
+    /// <summary>gRPC clients accept only messages below 2 GiB.</summary>
     private const long MaxResponseBytes = int.MaxValue - (32 << 20);
 
-    /// <summary>In base64, with its names, an item takes up to this many times as much as in protobuf.</summary>
+    /// <summary>As JSON, with base64 and field names, an item is up to this many times as long as in protobuf.</summary>
     private const int JsonFactor = 2;
 
     private static readonly TimeSpan PublicTimeout = TimeSpan.FromSeconds(10);
 
     private static readonly Problem TooLongForPublic = new(ProblemType.ValueTooLarge, $"This request may have at most {FreeBytes} bytes.");
 
-    /// <summary>Checks the length of a request that anybody may send.</summary>
+    /// <summary>Checks the length of a request that needs no authentication.</summary>
     public static ValueTask<Problem?> CheckPublicAsync(long bytes) => new(bytes > FreeBytes ? TooLongForPublic : null);
 
     /// <summary>The memory for sending items in chunks, in bytes.</summary>
     public static long BytesForChunks(int longestItemBytes) => (2L * longestItemBytes) + (4 * ResponseMemory.ChunkBytes);
 
     /// <summary>Charges a gRPC request to the budget while it arrives.</summary>
-    /// <param name="isPublic">True if anybody may send it. Then it must be short and arrive soon, so that unauthenticated clients take no shared
+    /// <param name="isPublic">True if the request may be unauthenticated. It must then be short and arrive soon, so that unauthenticated clients take no shared
     /// memory.</param>
     public void LimitRequest(HttpContext context, bool isPublic = false)
     {
@@ -46,9 +46,9 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
 
     /// <summary>Holds the memory for a response until the request ends.</summary>
     /// <param name="response">The response, which is not encoded yet.</param>
-    /// <param name="isJson">True if it is sent as JSON.</param>
-    /// <returns>True if it is long.</returns>
-    /// <exception cref="Grpc.Core.RpcException">There is no memory for it now.</exception>
+    /// <param name="isJson">True if the response is sent as JSON.</param>
+    /// <returns>True if the response is long.</returns>
+    /// <exception cref="Grpc.Core.RpcException">The response does not fit into the memory budget now.</exception>
     public async ValueTask<bool> HoldAsync<T>(HttpContext context, T response, bool isJson)
     {
         long heldBytes = SizeOf(response);
@@ -74,7 +74,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
     public async ValueTask<IDisposable?> HoldForWatchAsync(object owner, long bytes, CancellationToken cancellationToken) => bytes <= FreeBytes
         ? null : await budget.Responses.AcquireAsync(owner, Math.Min(bytes, budget.Responses.MaxPermitBytes), Timeout.InfiniteTimeSpan, cancellationToken);
 
-    /// <summary>True if the call changed the store. An ordinary error would then wrongly tell the client that it did not.</summary>
+    /// <summary>True if the call changed the store. An ordinary error would then wrongly tell the client that nothing changed.</summary>
     private static bool HasWritten(object? response) => response is DeleteRangeResponse or PutResponse
         || (response is TxnResponse { Responses: { } parts }
             && parts.Exists(part => part.ResponsePut is not null || part.ResponseDeleteRange is not null || HasWritten(part.ResponseTxn)));
@@ -103,7 +103,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
     }
 
     /// <summary>A request body that charges its buffered bytes to the budget.</summary>
-    /// <param name="publicDeadline">Null unless anybody may send the request.</param>
+    /// <param name="publicDeadline">The deadline of a request that may be unauthenticated; null for other requests.</param>
     private sealed class ArrivingRequest(MemoryLimiter memory, PipeReader body, CancellationTokenSource? publicDeadline)
         : PipeReader, IRequestBodyPipeFeature, IDisposable
     {
@@ -148,7 +148,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
                     throw EtcdErrors.Of(TooLongForPublic);
                 }
 
-                // Each request is its own owner: one connection may carry the puts of a whole program.
+                // Charge the request, not its connection: one connection may carry the puts of a whole program.
                 _permit?.Dispose();
                 _permit = memory.TryAcquire(this, bytes) ?? throw EtcdErrors.TooManyRequests();
             }

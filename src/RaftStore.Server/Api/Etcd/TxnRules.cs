@@ -13,7 +13,7 @@ internal static class TxnRules
 
     /// <summary>Checks a transaction.</summary>
     /// <returns>The number of its comparisons and operations, nested ones included.</returns>
-    /// <exception cref="Grpc.Core.RpcException">It has too many of them, one is malformed, or two conflict.</exception>
+    /// <exception cref="Grpc.Core.RpcException">There are too many comparisons or operations, one is malformed, or two operations conflict.</exception>
     public static int Check(TxnRequest request)
     {
         int total = CheckParts(request, KvTransaction.MaxOperations);
@@ -28,7 +28,7 @@ internal static class TxnRules
         return total;
     }
 
-    /// <summary>False for most branches: those with one plain operation, or with only reads and puts of different keys.</summary>
+    /// <summary>A quick precheck. It is false for most branches: those with one plain operation, or with only reads and puts of different keys.</summary>
     private static bool MayConflict(List<RequestOp> branch)
     {
         if (branch is [] or [{ RequestTxn: null }])
@@ -41,7 +41,7 @@ internal static class TxnRules
             ? hashes.Add(XxHash3.HashToUInt64(put.Key.Span)) : operation.RequestRange is not null);
     }
 
-    /// <param name="maxParts">The longest list that it may have. A nested transaction gets what the longest list around it leaves.</param>
+    /// <param name="maxParts">The limit for each list. For a nested transaction, the limit is reduced by the length of the parent's longest list.</param>
     private static int CheckParts(TxnRequest request, int maxParts)
     {
         (List<Compare> compares, List<RequestOp> success, List<RequestOp> failure) = (request.Compare ?? [], request.Success ?? [], request.Failure ?? []);
@@ -51,7 +51,7 @@ internal static class TxnRules
             throw EtcdErrors.TooManyOperations();
         }
 
-        // JSON can have null in a list.
+        // A list from the JSON gateway may contain null.
         return compares.Exists(compare => compare is not { Key.IsEmpty: false }) ? throw EtcdErrors.EmptyKey()
             : compares.Count + success.Concat(failure).Sum(operation => 1 + operation switch
             {
@@ -67,9 +67,9 @@ internal static class TxnRules
     private static int KindsOf(RequestOp operation) => (operation.RequestRange is null ? 0 : 1) + (operation.RequestPut is null ? 0 : 1)
         + (operation.RequestDeleteRange is null ? 0 : 1) + (operation.RequestTxn is null ? 0 : 1);
 
-    /// <summary>A branch may not put a key twice, or put and delete it. But etcd overlooks a delete without an end, and one in a nested transaction that
-    /// follows another nested one with the put.</summary>
-    /// <returns>What the branch may put and delete.</returns>
+    /// <summary>A branch may not put a key twice, or both put and delete a key. Like etcd, this check ignores an open-ended range delete, and a delete in a
+    /// nested transaction if the put is in an earlier nested transaction.</summary>
+    /// <returns>The keys that the branch may put, and the ranges that it may delete.</returns>
     private static (SortedSet<ReadOnlyMemory<byte>> Puts, List<KeyRange> Deletes) CheckConflicts(List<RequestOp>? branch)
     {
         branch ??= [];

@@ -14,10 +14,10 @@ internal sealed class WatchSession(
     IServerStreamWriter<WatchResponse> responses)
     : IAsyncDisposable
 {
-    /// <summary>The id in responses that concern no watch, or all of them.</summary>
+    /// <summary>The watch id in responses that concern either no watch or all watches.</summary>
     private const long NoWatch = -1;
 
-    /// <summary>How much memory the changes from history in one response may take, in bytes, unless one revision needs more.</summary>
+    /// <summary>The memory limit for past changes in one response, in bytes. A single revision may exceed the limit.</summary>
     private const long MaxHistoryBytes = 32 << 20;
 
     /// <summary>How long a new watch waits until this node has caught up, in milliseconds.</summary>
@@ -43,7 +43,7 @@ internal sealed class WatchSession(
 
     private readonly Dictionary<long, EtcdWatcher> _watches = [];
 
-    /// <summary>As in etcd, a watch that has ended as compacted keeps its id until the client cancels it.</summary>
+    /// <summary>As in etcd, a watch that was ended by a compaction keeps its id until the client cancels the watch.</summary>
     private readonly HashSet<long> _compacted = [];
 
     private readonly List<Task> _tasks = [];
@@ -174,7 +174,7 @@ internal sealed class WatchSession(
     private static string ReasonOf(RpcException error) => $"rpc error: code = {error.StatusCode} desc = {error.Status.Detail}";
 
     /// <summary>Assigns a watch its id, confirms it to the client, and starts sending its events.</summary>
-    /// <param name="stream">Null if its start has been compacted. If this throws, the caller still owns it.</param>
+    /// <param name="stream">Null if the start revision has been compacted. If this method throws, the caller still owns the stream.</param>
     private async Task AddAsync(WatchCreateRequest request, WatchStream? stream)
     {
         await _sendLock.WaitAsync(_end.Token);
@@ -198,7 +198,7 @@ internal sealed class WatchSession(
                 return;
             }
 
-            // Clients expect what they have missed in one response.
+            // Clients expect all the changes that they have missed to arrive in one response.
             stream.PieceBytes = MaxHistoryBytes;
             stream.NeedsLeader = false;
             stream.MemoryOwner = _memoryOwner;
@@ -339,8 +339,8 @@ internal sealed class WatchSession(
     }
 
     /// <summary>Sends a response under the lock.</summary>
-    /// <param name="watch">The watch that it concerns. If that has ended, nothing is sent.</param>
-    /// <param name="bytes">What it takes in the connection's buffer until the client has read it.</param>
+    /// <param name="watch">The watch that the response belongs to. If the watch has ended, nothing is sent.</param>
+    /// <param name="bytes">The memory that the response takes in the connection's buffer until the client has read it.</param>
     private async Task SendAsync(WatchResponse response, EtcdWatcher? watch = null, long bytes = 0)
     {
         await _sendLock.WaitAsync(watch?.Ended ?? _end.Token);

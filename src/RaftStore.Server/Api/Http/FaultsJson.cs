@@ -9,11 +9,11 @@ namespace RaftStore.Server.Api.Http;
 /// <summary>Converts between the fault injector's types and the API's.</summary>
 internal static class FaultsJson
 {
-    /// <summary>A plan and its effects so far.</summary>
+    /// <summary>Converts a fault plan and its counts of dropped and delayed frames.</summary>
     public static NodeFaults From(FaultPlan plan, long framesDropped, long framesDelayed) =>
         new(From(plan.To), From(plan.From), plan.LogStallMs, plan.TickFactor, framesDropped, framesDelayed);
 
-    /// <summary>Checks the ranges of a request, and that its fields fit together.</summary>
+    /// <summary>Checks that a request's values are in range and do not contradict each other.</summary>
     /// <returns>The error, or null.</returns>
     public static Problem? Validate(FaultsRequest body, out FaultChange change)
     {

@@ -3,8 +3,8 @@ using RaftStore.Server.Telemetry;
 
 namespace RaftStore.Server.Api.Http;
 
-/// <summary><c>/livez</c>, <c>/readyz</c> and <c>/health</c>, with the paths, parameters and names of checks that etcd 3.5.30 has. They ignore unknown
-/// parameters: a probe that fails gets a node restarted.</summary>
+/// <summary><c>/livez</c>, <c>/readyz</c> and <c>/health</c>, with the same paths, parameters and check names as in etcd 3.5.30. Unknown parameters are
+/// ignored, because a failed probe causes a restart of the node.</summary>
 internal sealed class HealthEndpoints(NodeService node, CommonHeaders common, ServerSettings settings)
 {
     /// <summary>Probes time out quickly, so a node that needs longer than this to confirm a read is not ready.</summary>
@@ -14,10 +14,10 @@ internal sealed class HealthEndpoints(NodeService node, CommonHeaders common, Se
     /// <param name="RunAsync">Returns what is wrong, or null.</param>
     private sealed record Check(string Name, Func<ValueTask<string?>> RunAsync);
 
-    /// <summary>Maps each probe, and each of its checks below it.</summary>
+    /// <summary>Maps each probe, and a subpath for each of its checks.</summary>
     public void Map(IEndpointRouteBuilder routes)
     {
-        // Liveness only means that the server responds. A failed node stops, and restarting one that is loading or waiting would not help.
+        // Liveness only means that the server responds. A failed node stops, and restarting a node that is loading or waiting would not help.
         Check[] live = [new("serializable_read", () => default)];
         Check[] ready =
         [
@@ -27,7 +27,7 @@ internal sealed class HealthEndpoints(NodeService node, CommonHeaders common, Se
             new("linearizable_read", CheckReadAsync),
         ];
 
-        // A learner serves our own API, so it is ready.
+        // This check is not part of /readyz itself: a learner serves our own API, so it counts as ready.
         Check voter = new("non_learner", () => new(node.Members?.IsLearner(node.Id) == false ? null : "this node has no vote"));
         MapProbe(routes, "livez", live, live);
         MapProbe(routes, "readyz", ready, [.. ready, voter]);

@@ -17,7 +17,7 @@ internal static class HttpEndpoints
     private const string Read = "encoding revision consistency min_revision max_staleness If-None-Match";
     private const string Write = "encoding prev If-Match If-None-Match";
 
-    /// <summary>Maps all of them.</summary>
+    /// <summary>Maps all endpoints of the HTTP API.</summary>
     public static void MapHttpApi(this IEndpointRouteBuilder routes)
     {
         MapKeys(routes.Group("Keys", "range", RequiredPermission.Keys));

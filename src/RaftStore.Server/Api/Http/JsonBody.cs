@@ -8,8 +8,8 @@ using RaftStore.Server.Middleware;
 namespace RaftStore.Server.Api.Http;
 
 /// <summary>Limits on the shape of a request body.</summary>
-/// <param name="MaxItems">The most items of all lists together. It keeps a long body from becoming millions of objects.</param>
-/// <param name="Items">What error messages call those items.</param>
+/// <param name="MaxItems">The most items of all lists together. This limit keeps a long body from becoming millions of objects.</param>
+/// <param name="Items">What error messages call the list items.</param>
 /// <param name="RepeatedField">The error type for a field that appears twice; null for an invalid request.</param>
 internal sealed record JsonLimits(int MaxDepth = 4, int MaxItems = int.MaxValue, string Items = "list items", ProblemType? RepeatedField = null)
 {
@@ -98,7 +98,7 @@ internal static class JsonBody
             Converters = { new UndecodedBytesConverter(), new UtcTimeConverter() },
             TypeInfoResolver = ApiJson.Default.WithAddedModifier(static type =>
             {
-                // A learner has this field even if it is null, and a voter never has it.
+                // This field is always written for a learner, even if it is null, and never for a voter.
                 if (type.Type == typeof(ClusterMember))
                 {
                     type.Properties.Single(field => field.Name == "replaces").ShouldSerialize = static (member, _) => ((ClusterMember)member).Role == "learner";
@@ -200,7 +200,7 @@ internal static class JsonBody
         }
     }
 
-    /// <summary>Reads a key or value as the UTF-8 of its string. Whether that is base64 depends on a field that may come later in the body.</summary>
+    /// <summary>Reads a key or value as UTF-8 bytes, without decoding base64. The field that selects the encoding may come later in the body.</summary>
     private sealed class UndecodedBytesConverter : JsonConverter<ReadOnlyMemory<byte>>
     {
         public override ReadOnlyMemory<byte> Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options)

@@ -11,12 +11,12 @@ internal static class JsonText
     /// memory while a slow client reads.</summary>
     private const int SliceBytes = 12 << 10;
 
-    /// <summary>The most that JSON escaping lengthens a byte: <c>\u0000</c>.</summary>
+    /// <summary>The maximum length of one byte after JSON escaping, as in <c>\u0000</c>.</summary>
     private const int EscapeFactor = 6;
 
     private const int EscapeSliceBytes = BlockBytes / EscapeFactor;
 
-    /// <summary>What fits into one of the server's 4,096-byte buffers along with the chunk's framing. Anything longer would take a buffer of twice the
+    /// <summary>How many bytes fit into one of Kestrel's 4,096-byte buffers along with the chunk's framing. A longer block would take a buffer of twice the
     /// size.</summary>
     private const int BlockBytes = 4000;
 
@@ -35,7 +35,7 @@ internal static class JsonText
         writer.Advance(written);
     }
 
-    /// <summary>Writes short bytes as a quoted base64 string.</summary>
+    /// <summary>Writes a short byte sequence as a quoted base64 string.</summary>
     public static void WriteBase64String(this IBufferWriter<byte> writer, ReadOnlySpan<byte> bytes)
     {
         writer.Write("\""u8);
@@ -43,7 +43,7 @@ internal static class JsonText
         writer.Write("\""u8);
     }
 
-    /// <summary>Writes short UTF-8 as a quoted string.</summary>
+    /// <summary>Writes a short UTF-8 text as a quoted string.</summary>
     public static void WriteUtf8String(this IBufferWriter<byte> writer, ReadOnlySpan<byte> utf8)
     {
         writer.Write("\""u8);
@@ -51,7 +51,7 @@ internal static class JsonText
         writer.Write("\""u8);
     }
 
-    /// <summary>Writes bytes of any length as a string, as base64 or as the UTF-8 they are, and flushes in between.</summary>
+    /// <summary>Writes any number of bytes as a JSON string, either in base64 or as UTF-8 text, and flushes between slices.</summary>
     /// <returns>False if the client has disconnected.</returns>
     public static async ValueTask<bool> WriteLongStringAsync(this PipeWriter writer, ReadOnlyMemory<byte> bytes, bool utf8)
     {

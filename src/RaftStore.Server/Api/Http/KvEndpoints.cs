@@ -7,7 +7,7 @@ namespace RaftStore.Server.Api.Http;
 /// <summary><c>/v1/kv</c>: parses a request and passes it on as a read, list or write.</summary>
 internal sealed class KvEndpoints
 {
-    /// <summary>Parsed requests kept for reuse: about as many as are likely to run at once.</summary>
+    /// <summary>How many request objects the pool keeps: about as many as are likely to be in use at once.</summary>
     private const int MaxPooledRequests = 1024;
 
     private readonly KvReads _reads;
@@ -15,7 +15,7 @@ internal sealed class KvEndpoints
     private readonly KvWrites _writes;
     private readonly DefaultObjectPool<KvRequest> _pool;
 
-    /// <summary>Serves what <paramref name="store"/> has.</summary>
+    /// <summary>Creates the handlers for the keys in <paramref name="store"/>.</summary>
     public KvEndpoints(KvService store, BodyReader bodies, CommonHeaders common)
     {
         _reads = new KvReads(store, common);
@@ -24,7 +24,7 @@ internal sealed class KvEndpoints
         _pool = new DefaultObjectPool<KvRequest>(new PoolPolicy(bodies, request => _pool!.Return(request)), MaxPooledRequests);
     }
 
-    /// <summary>Returns the error to respond with, or null after a response.</summary>
+    /// <summary>Returns the error to respond with, or null if the response has been written.</summary>
     public ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest received)
     {
         string method = context.Request.Method;
@@ -44,7 +44,7 @@ internal sealed class KvEndpoints
             return ValueTask.FromResult<Problem?>(malformed);
         }
 
-        // Each of these disposes of the request after it has responded.
+        // Each of the handlers below disposes of the request after responding.
         if (isPut)
         {
             return _writes.PutAsync(context, request);

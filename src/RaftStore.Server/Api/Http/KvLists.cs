@@ -56,7 +56,7 @@ internal sealed class KvLists(KvService store, CommonHeaders common)
         bool isStream = MediaTypes.Accepts(headers.Accept, MediaTypes.Ndjson);
         RangeCursor items = read.Reader!.Read(new RangeQuery(range)
         {
-            // To a query, 0 means the latest. Here it is before the first write, as is 1.
+            // In a RangeQuery, revision 0 means the latest. Here 0 means the state before the first write, which is the same as revision 1.
             Revision = Math.Max(revision, 1),
             Limit = request.Limit > 0 || isStream ? request.Limit : KvRequest.MaxLimit,
             IsDescending = request.Reverse,
@@ -123,7 +123,7 @@ internal sealed class KvLists(KvService store, CommonHeaders common)
         return null;
     }
 
-    /// <summary>Writes the whole range at one revision. If the client is so slow that a compaction takes that revision away, the last line says so.</summary>
+    /// <summary>Streams the whole range at one revision. If that revision is compacted before the client has read all items, the last line says so.</summary>
     private async ValueTask<Problem?> StreamAsync(HttpContext context, KvRequest request, RangeCursor items)
     {
         bool isHead = HttpMethods.IsHead(context.Request.Method);

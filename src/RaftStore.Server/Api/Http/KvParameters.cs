@@ -4,7 +4,6 @@ namespace RaftStore.Server.Api.Http;
 [Flags]
 internal enum KvParameters
 {
-    /// <summary>None.</summary>
     None = 0,
 
     /// <summary><c>key</c> or <c>key64</c>.</summary>
@@ -77,23 +76,23 @@ internal enum KvParameters
 /// <summary>The parameters' names, and which request accepts which.</summary>
 internal static class KvParameterNames
 {
-    /// <summary>For reading one key.</summary>
+    /// <summary>The parameters allowed when reading one key.</summary>
     public const KvParameters ForGet = KvParameters.Key | KvParameters.Encoding | KvParameters.Revision | KvParameters.Recency;
 
-    /// <summary>For deleting one key.</summary>
+    /// <summary>The parameters allowed when deleting one key.</summary>
     public const KvParameters ForDelete = KvParameters.Key | KvParameters.Encoding | KvParameters.Previous;
 
-    /// <summary>For writing one key.</summary>
+    /// <summary>The parameters allowed when writing one key.</summary>
     public const KvParameters ForPut = ForDelete | KvParameters.Ttl | KvParameters.Lease;
 
-    /// <summary>For a list.</summary>
+    /// <summary>The parameters allowed when listing a range.</summary>
     public const KvParameters ForList = KvParameters.Bounds | KvParameters.Limit | KvParameters.Cursor | KvParameters.Reverse | KvParameters.KeysOnly
         | KvParameters.CountOnly | KvParameters.Encoding | KvParameters.Revision | KvParameters.Recency;
 
-    /// <summary>For deleting a range.</summary>
+    /// <summary>The parameters allowed when deleting a range.</summary>
     public const KvParameters ForDeleteRange = KvParameters.Bounds;
 
-    /// <summary>For a watch.</summary>
+    /// <summary>The parameters allowed for a watch.</summary>
     public const KvParameters ForWatch = KvParameters.Key | KvParameters.Bounds | KvParameters.FromRevision | KvParameters.Previous | KvParameters.KeysOnly
         | KvParameters.Filter | KvParameters.Encoding | KvParameters.Progress;
 

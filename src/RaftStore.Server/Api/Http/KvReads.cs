@@ -142,7 +142,7 @@ internal sealed class KvReads(KvService store, CommonHeaders common)
             return;
         }
 
-        // If the response is not chunked, the server does not send what is written after the last flush: flush everything.
+        // If the response is not chunked, Kestrel does not send what is written after the last flush. So flush every slice.
         for (ReadOnlyMemory<byte> rest = item.Value; !rest.IsEmpty;)
         {
             int length = Math.Min(rest.Length, SliceBytes);

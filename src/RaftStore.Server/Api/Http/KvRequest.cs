@@ -3,14 +3,14 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Http;
 
-/// <summary>A parsed key-value request. It comes from a pool. The code that writes the response disposes of it, which returns it there; keep nothing from it
-/// after that.</summary>
+/// <summary>A parsed key-value request from a pool. The code that writes the response disposes of the request, which returns it to the pool. Do not use the
+/// request or its buffers afterwards.</summary>
 internal sealed class KvRequest(BodyBuffer body, Action<KvRequest>? returnToPool = null) : IDisposable
 {
-    /// <summary>The longest page of a list, and its default.</summary>
+    /// <summary>The maximum and default number of items on a page of a list.</summary>
     public const int MaxLimit = 1000;
 
-    /// <summary>Enough for most keys. Thousands of requests may be waiting for their bodies, and each holds this much.</summary>
+    /// <summary>A buffer size that fits most keys. It is small because thousands of requests, each with a buffer, may be waiting for their bodies.</summary>
     private const int ShortKeyBytes = 256;
 
     private byte[] _key = new byte[ShortKeyBytes];
@@ -61,7 +61,7 @@ internal sealed class KvRequest(BodyBuffer body, Action<KvRequest>? returnToPool
     /// <summary><c>consistency=stale</c>.</summary>
     public bool Stale { get; set; }
 
-    /// <summary><c>min_revision</c>: the read waits until this node has reached it; 0 if not given.</summary>
+    /// <summary><c>min_revision</c>: the read waits until this node has reached this revision; 0 if not given.</summary>
     public long MinRevision { get; set; }
 
     /// <summary><c>revision</c>; null to read the latest.</summary>
@@ -85,7 +85,7 @@ internal sealed class KvRequest(BodyBuffer body, Action<KvRequest>? returnToPool
     /// <summary><c>progress</c> in milliseconds; null if not given.</summary>
     public long? ProgressMs { get; set; }
 
-    /// <summary>How recent a read must be, and of which revision.</summary>
+    /// <summary>How recent a read must be, and which revision it reads.</summary>
     public ReadConstraints Constraints => new(Stale, MinRevision, MaxStalenessMs, Revision);
 
     /// <summary>The value of a put, with space for the rest of the command in front.</summary>
@@ -110,7 +110,7 @@ internal sealed class KvRequest(BodyBuffer body, Action<KvRequest>? returnToPool
     /// <summary>Sets how many bytes of the buffer are the key.</summary>
     public void SetKeyLength(int length) => _keyLength = length;
 
-    /// <summary>Clears everything, and returns it to its pool.</summary>
+    /// <summary>Clears the request and returns it to its pool.</summary>
     public void Dispose()
     {
         Reset();

@@ -4,8 +4,8 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Http;
 
-/// <summary>Fills a <see cref="KvRequest"/> from its target. It refuses everything it does not know: ignoring a parameter would do something that the
-/// client did not ask for.</summary>
+/// <summary>Parses a request target into a <see cref="KvRequest"/>. Unknown parameters are refused: if they were ignored, the server would do something that
+/// the client did not ask for.</summary>
 internal static class KvRequestParser
 {
     /// <summary>Parses key and query.</summary>

@@ -9,7 +9,7 @@ namespace RaftStore.Server.Api.Http;
 /// <summary>Writes and deletes keys. A value is copied once, from the socket's buffer into the command for the node.</summary>
 internal sealed class KvWrites(KvService store, BodyReader bodies, CommonHeaders common)
 {
-    /// <summary>Enough for a response with two numbers of 20 characters.</summary>
+    /// <summary>The buffer size for a response with two numbers of up to 20 characters.</summary>
     private const int MaxShortBytes = 64;
 
     /// <summary>Handles <c>PUT</c> for a key.</summary>

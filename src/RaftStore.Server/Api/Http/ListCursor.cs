@@ -15,7 +15,7 @@ namespace RaftStore.Server.Api.Http;
 ///  0  u8   version, 1
 ///  1  i64  revision of the list's first page
 ///  9  u64  digest of the query that the cursor belongs to
-/// 17  the last key given out; of a longer one than 4,096 bytes only those, and its XXH128, so that the cursor fits into a URL
+/// 17  the last key returned; a key over 4,096 bytes is cut to that length and followed by its XXH128, so that the cursor fits into a URL
 ///  n  u32  CRC-32C of everything before it
 /// </code>
 /// The checksum catches accidents only: a client that forges a cursor reads nothing that it could not read anyway.
@@ -61,7 +61,7 @@ internal readonly record struct ListCursor(long Revision, ulong QueryDigest, Rea
     }
 
     /// <summary>Reads a cursor and checks that it belongs to the query with that digest.</summary>
-    /// <returns>Null if it does.</returns>
+    /// <returns>The error, or null if the cursor is valid.</returns>
     public static Problem? TryDecode(string text, ulong queryDigest, out ListCursor cursor)
     {
         cursor = default;
@@ -85,7 +85,7 @@ internal readonly record struct ListCursor(long Revision, ulong QueryDigest, Rea
                 "The cursor belongs to another query. Keep bounds, reverse and keys_only as they were, or start again without it.");
     }
 
-    /// <summary>This cursor with the whole of its last key.</summary>
+    /// <summary>Returns this cursor with its full last key. A key that was shortened for the URL is looked up in the store.</summary>
     /// <param name="range">The keys of the list.</param>
     public ListCursor Resolve(KvReader reader, KeyRange range)
     {

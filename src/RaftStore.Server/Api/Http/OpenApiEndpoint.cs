@@ -63,7 +63,7 @@ internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders c
 #pragma warning disable VSTHRD011, VSTHRD003 // These rules prevent deadlocks on a main thread, and the server has none.
     private readonly Lazy<Task<byte[]>> _document = new(() => BuildAsync(services));
 
-    /// <summary>Registers the generator. Schemas come from <see cref="ApiJson"/>, so it needs no reflection. Only those get a name.</summary>
+    /// <summary>Registers the generator. Schemas come from <see cref="ApiJson"/>, without reflection. Only the API's own types get named schemas.</summary>
     public static void AddServices(IServiceCollection services) => services
         .AddSingleton<IApiDescriptionProvider, DescriptionProvider>()
         .ConfigureHttpJsonOptions(json =>
@@ -139,7 +139,7 @@ internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders c
         return Task.CompletedTask;
     }
 
-    /// <summary>Tells the generator about the endpoints. It cannot infer their bodies, because handlers read and write those themselves.</summary>
+    /// <summary>Describes the endpoints to the generator, which cannot infer the bodies because handlers read and write them directly.</summary>
     private sealed class DescriptionProvider(EndpointDataSource endpoints) : IApiDescriptionProvider
     {
         public int Order => 0;
@@ -194,7 +194,7 @@ internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders c
 }
 
 /// <summary>Endpoint metadata for the OpenAPI document.</summary>
-/// <param name="Parameters">The names of its query parameters and headers, separated by spaces.</param>
+/// <param name="Parameters">The names of the endpoint's query parameters and headers, separated by spaces.</param>
 /// <param name="Request">A type of <see cref="ApiJson"/>, <see cref="Stream"/> for raw bytes, or null for no body.</param>
 /// <param name="Response">A type of <see cref="ApiJson"/>, or <see cref="Stream"/> for raw bytes.</param>
 /// <param name="HasRawResponse">True if the response is raw bytes, always or by default.</param>

@@ -9,8 +9,8 @@ namespace RaftStore.Server.Api.Http;
 internal readonly record struct ReadQuery(bool IsStale, bool WantsKeys, bool Utf8)
 {
     /// <summary>Parses a query.</summary>
-    /// <param name="showsKeys">True if the response can list keys, as that for one lease does.</param>
-    /// <returns>What is wrong with it, or null.</returns>
+    /// <param name="showsKeys">True if the response can list keys, like the response for a single lease.</param>
+    /// <returns>The error, or null.</returns>
     public static Problem? Parse(RequestTarget target, bool showsKeys, out ReadQuery parsed)
     {
         parsed = default;

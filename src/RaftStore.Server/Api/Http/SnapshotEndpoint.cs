@@ -8,12 +8,12 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Server.Api.Http;
 
-/// <summary><c>/v1/snapshot</c>: sends the store at one revision as a snapshot file. It is written from memory while it is sent; nothing is stored on
-/// this node's disk.</summary>
+/// <summary><c>/v1/snapshot</c>: sends the store at one revision as a snapshot file. The file is streamed from memory; nothing is stored on this node's
+/// disk.</summary>
 internal sealed class SnapshotEndpoint(NodeService host, BackupService backups, CommonHeaders common)
 {
-    /// <summary>Slower readers are disconnected, because the store keeps everything in the snapshot until it is sent. At this rate a gibibyte takes four and a
-    /// half hours.</summary>
+    /// <summary>Clients that read more slowly than this are disconnected, because the store must retain the snapshot's data until it is sent. At this rate a
+    /// gibibyte takes four and a half hours.</summary>
     private static readonly MinDataRate SlowestRate = new(bytesPerSecond: 64 << 10, gracePeriod: TimeSpan.FromSeconds(10));
 
     /// <summary>Handles <c>GET</c> and <c>HEAD</c>.</summary>
@@ -67,7 +67,7 @@ internal sealed class SnapshotEndpoint(NodeService host, BackupService backups, 
         PipeWriter writer = response.BodyWriter;
         using SnapshotEncoder encoder = new(host.Cluster, captured.Metadata, bytes => writer.Write(bytes));
 
-        // The final chunk is missing, so a client can tell that the response was cut off.
+        // A cancelled response lacks the final HTTP chunk, so the client can tell that it was cut off.
         using var cutOff = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, host.Stopping, captured.Dropped);
         foreach (long _ in captured.Reader.WriteSnapshotInSteps(encoder))
         {

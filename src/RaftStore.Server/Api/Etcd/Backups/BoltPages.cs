@@ -11,13 +11,13 @@ namespace RaftStore.Server.Api.Etcd.Backups;
 /// </code></remarks>
 internal sealed class BoltPages(IBufferWriter<byte> target)
 {
-    /// <summary>The kind of a page that leads to other pages.</summary>
+    /// <summary>The page type of a branch, which points to child pages.</summary>
     public const ushort Branch = 1;
 
     /// <summary>The kind of a page with keys and values.</summary>
     public const ushort Leaf = 2;
 
-    /// <summary>How much fits into a single page.</summary>
+    /// <summary>How many bytes fit into a page after its header.</summary>
     public const int BodyBytes = PageBytes - HeaderBytes;
 
     private const ushort Meta = 4;
@@ -34,7 +34,7 @@ internal sealed class BoltPages(IBufferWriter<byte> target)
     public long Count { get; private set; }
 
     /// <summary>Writes the start of the file: both meta pages, and an empty list of free pages.</summary>
-    /// <param name="pageCount">How many pages the file will have. The last one must be its root.</param>
+    /// <param name="pageCount">How many pages the file will have. The last page must be the file's root.</param>
     public void WriteStart(long pageCount)
     {
         for (int transaction = 0; transaction < MetaPages; transaction++)
@@ -56,7 +56,7 @@ internal sealed class BoltPages(IBufferWriter<byte> target)
     }
 
     /// <summary>Begins a page.</summary>
-    /// <returns>Its body, all zeros. Fill it before you call <see cref="End"/>.</returns>
+    /// <returns>The page's body, filled with zeros. Write the body before you call <see cref="End"/>.</returns>
     public Span<byte> Begin(ushort kind, int elements, int bodyBytes)
     {
         _startRevision = (HeaderBytes + bodyBytes + PageBytes - 1) / PageBytes;

@@ -30,7 +30,7 @@ internal sealed class BoltTree(BoltPages pages, BoltTree.Content content)
         Pages,
     }
 
-    /// <summary>Adds a key, which must be above all earlier ones.</summary>
+    /// <summary>Adds a key, which must sort after all keys added so far.</summary>
     public void Add(byte[] key, ReadOnlyMemory<byte> value) => Add(new Element(key, value, Child: 0));
 
     /// <summary>Writes the last pages.</summary>
@@ -48,7 +48,7 @@ internal sealed class BoltTree(BoltPages pages, BoltTree.Content content)
 
     private void Add(Element element)
     {
-        // bbolt crashes when it deletes below a branch with only one child. So a full branch leaves its last child for the next one.
+        // bbolt crashes when it deletes below a branch with only one child. So a full branch page leaves its last child to the next branch page.
         int count = content == Content.Pages ? _elements.Count - 1 : _elements.Count;
         if (count > 0 && _bytes + element.Bytes > BoltPages.BodyBytes)
         {

@@ -15,7 +15,7 @@ internal static class EtcdDatabase
         KvView view = reader.View;
         (string, IEnumerable<Row>)[] buckets = [("key", Keys(reader.ItemsByRevision())), ("lease", Leases(view)), ("meta", Compaction(view.Revision))];
 
-        // The file begins with its length, and we cannot go back in a stream. So a first run only counts the pages.
+        // The file begins with its length, and we cannot go back in a stream. So a first pass only counts the pages.
         ArrayBufferWriter<byte> discarded = new();
         BoltPages counted = new(discarded);
         foreach (long _ in Write(buckets, counted, pageCount: 0))
@@ -43,7 +43,7 @@ internal static class EtcdDatabase
                 yield return pages.Count;
             }
 
-            // A bucket is its root page, and a counter that etcd does not use.
+            // A bucket's value consists of its root page number and a counter that etcd does not use.
             byte[] bucket = new byte[2 * sizeof(long)];
             BinaryPrimitives.WriteInt64LittleEndian(bucket, tree.Complete());
             root.Add(Encoding.ASCII.GetBytes(name), bucket);
@@ -76,7 +76,7 @@ internal static class EtcdDatabase
     private static Row[] Compaction(long revision) =>
         [("finishedCompactRev"u8.ToArray(), RevisionKey(revision, place: 0)), ("scheduledCompactRev"u8.ToArray(), RevisionKey(revision, place: 0))];
 
-    /// <summary>How etcd names a change: by its revision, and its position among the changes of that revision.</summary>
+    /// <summary>etcd's database key for a change: the revision, and the change's position within that revision.</summary>
     private static byte[] RevisionKey(long revision, long place) => [.. BigEndian(revision), (byte)'_', .. BigEndian(place)];
 
     private static byte[] BigEndian(long number)

@@ -19,7 +19,7 @@ internal sealed class EtcdSnapshotService(NodeService node, BackupService backup
     {
         if (await backups.SendAsync(call.Service, isStale: true, captured => SendAsync(captured, responses, call.Cancelled)) is { } refused)
         {
-            // etcd's "too many requests" would not say what to do.
+            // Keep our own message: etcd's "too many requests" would not tell the operator what to do.
             throw refused.Type == ProblemType.Overloaded ? new RpcException(new Status(StatusCode.ResourceExhausted, refused.Detail)) : EtcdErrors.Of(refused);
         }
     }

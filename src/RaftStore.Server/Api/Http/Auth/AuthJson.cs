@@ -6,13 +6,13 @@ using RaftStore.Services.Accounts;
 
 namespace RaftStore.Server.Api.Http.Auth;
 
-/// <summary>Converts users, roles and tokens between the store's types and the API's. No secret leaves the store this way.</summary>
+/// <summary>Converts users, roles and tokens between the store's types and the API's. The API's types get no secrets.</summary>
 internal static class AuthJson
 {
     /// <summary>Ten years.</summary>
     private const long MaxTokenTtlMs = 87_600L * 60 * 60 * 1000;
 
-    /// <summary>By the value of <see cref="KeyAccess"/>.</summary>
+    /// <summary>The names of the access levels, indexed by <see cref="KeyAccess"/>.</summary>
     private static readonly string[] AccessNames = ["", "read", "write", "readwrite"];
 
     private static readonly Dictionary<string, AdminPermissions> AdminByName =

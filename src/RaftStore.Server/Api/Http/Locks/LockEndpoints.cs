@@ -22,7 +22,7 @@ internal sealed class LockEndpoints(LockService locks, BodyReader bodies, Common
             : GetAsync(context, request, name);
     }
 
-    /// <summary>A repeated request must find its claim again. Another account with the same idempotency key must not.</summary>
+    /// <summary>Derives the owner from the idempotency key and the account, so that a retry finds its own claim but another account does not.</summary>
     private static string DefaultOwner(in ServiceCall call) => call.Guard?.OnceKey switch
     {
         null => "",
@@ -87,7 +87,7 @@ internal sealed class LockEndpoints(LockService locks, BodyReader bodies, Common
             return unread;
         }
 
-        // A lock is protected like the key with its name.
+        // Reading a lock requires the permission for the key with the same name.
         read.View!.Demand(Encoding.UTF8.GetBytes(name));
         LocksView view = read.View.Table<LocksView>();
         if (view.Holder(name) is not { } holder)

@@ -19,7 +19,7 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
         (TransactionRequest body, Problem? invalid) = await bodies.ReadJsonAsync<TransactionRequest>(context, request, TransactionParser.Limits);
         KvTransaction transaction = null!;
 
-        // The response may be long: check that this client reads its responses before anything is written.
+        // The response may be long. So before writing to the store, check that this client reads its responses.
         if ((invalid ?? TransactionParser.Parse(body, out transaction) ?? SlowClientLimiter.Check(context)) is { } refusedBefore)
         {
             return refusedBefore;
@@ -42,7 +42,7 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
     private static int LongestItem(KvResult result, KvReader reader)
         => result.Deferred is { } query ? reader.Read(query).Measure().LongestBytes : result.Parts.Select(part => LongestItem(part, reader)).Append(0).Max();
 
-    /// <summary>Makes sure that the response can be written, before it begins.</summary>
+    /// <summary>Reserves the memory for the response before the response begins.</summary>
     private async ValueTask<Problem?> HoldMemoryAsync(HttpContext context, ChangeOutcome outcome, bool onlyReads)
     {
         Problem? problem;

@@ -33,7 +33,7 @@ internal sealed class TransactionParser(bool isUtf8)
             return exception.Problem;
         }
 
-        // The state machine has etcd's rule, which counts each nested transaction by itself.
+        // This API counts nested operations toward the branch's limit. The state machine follows etcd, and counts each nested transaction separately.
         string? fault = LongestBranch(request) > KvTransaction.MaxOperations
             ? $"a transaction may have {KvTransaction.MaxOperations} operations in each branch, nested ones included" : transaction.Check();
         return fault is null ? null : JsonBody.Invalid($"{char.ToUpperInvariant(fault[0])}{fault[1..]}.");

@@ -22,7 +22,7 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Body
             ?? SlowClientLimiter.Check(context)) is { } refused
             ? new(refused) : SendAsync(context, watches.WatchAsync(request.Call, query!, after), progress);
 
-    /// <summary>Sends a watch until it ends. An idle watch waits here, so each parameter and variable adds to its memory.</summary>
+    /// <summary>Sends a watch until it ends. Each parameter and local variable of this method adds to the memory of every idle watch.</summary>
     private async ValueTask<Problem?> SendAsync(HttpContext context, ValueTask<(WatchStream?, Problem?)> opening, TimeSpan progress)
     {
         (WatchStream? stream, Problem? refused) = await opening;
@@ -92,7 +92,7 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Body
             return new Problem(ProblemType.InvalidParameter, "'progress' must be from 100ms to 10m.");
         }
 
-        // To resume after revision R is to begin at R + 1.
+        // A watch that resumes after revision R starts at revision R + 1.
         after = request.FromRevision - 1;
         if (headers.TryGetValue("Last-Event-ID", out StringValues last) && last.ToString() is { Length: > 0 } id)
         {

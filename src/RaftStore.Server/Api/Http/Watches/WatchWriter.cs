@@ -11,8 +11,8 @@ namespace RaftStore.Server.Api.Http.Watches;
 /// <param name="stream">The watch.</param>
 internal sealed class WatchWriter(PipeWriter writer, WatchStream stream)
 {
-    /// <summary>A message with at most this many bytes of keys and values is encoded once for all watches. A longer one is written piece by piece, as fast as
-    /// the client reads.</summary>
+    /// <summary>A message with at most this many bytes of keys and values is encoded once for all watches. A longer message is written piece by piece, as fast
+    /// as the client reads.</summary>
     private const int MaxSharedBytes = 16 << 10;
 
     /// <summary>About how many bytes of encoded messages to write at a time.</summary>
@@ -20,10 +20,10 @@ internal sealed class WatchWriter(PipeWriter writer, WatchStream stream)
 
     private static readonly StreamPipeWriterOptions LeaveOpen = new(leaveOpen: true);
 
-    /// <summary>True if we had to wait for the client since it was last up to date.</summary>
+    /// <summary>True if the server has had to wait for the client since the client was last up to date.</summary>
     private bool _isSlow;
 
-    /// <summary>Sends what the watch has just read: its messages, or its progress if there are none, or its end.</summary>
+    /// <summary>Sends the messages that the watch has just read. Without messages, it sends a progress event or reports that the watch has ended.</summary>
     /// <returns>False if the watch has ended, or the client has disconnected.</returns>
     public async ValueTask<bool> SendAsync(List<WatchMessage> messages, CancellationToken cancellationToken)
     {
@@ -71,7 +71,7 @@ internal sealed class WatchWriter(PipeWriter writer, WatchStream stream)
         writer.Write("}\n\n"u8);
     }
 
-    /// <summary>Writes messages. Short ones go together, because each call of the server's writer takes a lock.</summary>
+    /// <summary>Writes messages. Short messages are batched, because each call to Kestrel's writer takes a lock.</summary>
     /// <returns>False if the client has disconnected.</returns>
     private async ValueTask<bool> WriteAsync(List<WatchMessage> messages)
     {
