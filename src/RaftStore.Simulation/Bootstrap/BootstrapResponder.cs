@@ -19,7 +19,8 @@ internal sealed class BootstrapResponder(PeerIdentity self, BootstrapState state
     public byte[] ProbeRequest() => Pack(HandshakeRules.CreateProbe(self), []);
 
     /// <summary>Builds this initial member's status report for another initial member.</summary>
-    public byte[] StatusFor(string initialMember) => Pack(HandshakeRules.CreateBootstrapRequest(self, initialMember), BootstrapCodec.Encode(Formation!.StatusFor(initialMember)));
+    public byte[] StatusFor(string initialMember)
+        => Pack(HandshakeRules.CreateBootstrapRequest(self, initialMember), BootstrapCodec.Encode(Formation!.StatusFor(initialMember)));
 
     /// <summary>Reads the identity of the node at an address from its response to a probe.</summary>
     public static ProbeResult ReadPeerInfo(string address, byte[]? response)
