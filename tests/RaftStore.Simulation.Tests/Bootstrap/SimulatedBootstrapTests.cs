@@ -58,7 +58,7 @@ public sealed class SimulatedBootstrapTests
 
         Assert.Null(Simulator.Run(1, profile, faultyMs: 0, story.Add).Failure);
 
-        string founded = Assert.Single(story, line => line.Contains(" is founded by n1, n2, n3, out of 3 ", StringComparison.Ordinal));
+        string founded = Assert.Single(story, line => line.Contains(" is bootstrapped by n1, n2, n3, out of 3 ", StringComparison.Ordinal));
         Assert.InRange(double.Parse(founded.AsSpan(0, 10), CultureInfo.InvariantCulture), 0, 5_000);
     }
 
