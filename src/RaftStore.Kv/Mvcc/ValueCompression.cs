@@ -1,4 +1,3 @@
-using System.Buffers;
 using K4os.Compression.LZ4;
 
 namespace RaftStore.Kv.Mvcc;
