@@ -17,7 +17,9 @@ public sealed class ClientInputTests
         new Thread(() => _ = ReadAllAsync()).Start();
 
         Assert.True(done.Wait(TimeSpan.FromMinutes(1)));
-        Assert.Equal(ClientInput.ReadsAtOnce - 1, readsHere);
+
+        // The pool may finish a read before this thread awaits it. The reads then move one round later.
+        Assert.Equal(ClientInput.ReadsAtOnce - 1, readsHere % ClientInput.ReadsAtOnce);
 
         async Task ReadAllAsync()
         {

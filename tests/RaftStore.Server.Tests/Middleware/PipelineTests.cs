@@ -39,7 +39,7 @@ public sealed class PipelineTests(OneNode node)
         Assert.Equal((StatusCodes.Status202Accepted, 1), (await SendAsync(app, Path), _handled));
         await TestServer.UntilAsync(
             () => Task.FromResult(app.Services.GetRequiredService<PrometheusExporter>().Scrape().Split('\n')
-                .Contains("raftstore_http_requests_total{route=\"new\",method=\"other\",status=\"202\"} 1")),
+                .Contains("raftstore_http_requests_total{route=\"new\",method=\"POST\",status=\"202\"} 1")),
             "the request is counted");
     }
 
