@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs RaftStore with real programs, and installs those that are missing. All
-# three suites take about 15 minutes on two cores.
+# three suites take about 20 minutes on two cores.
 #
 #   scripts/integration.sh [SUITE...]
 #
