@@ -1,5 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Http;
 using RaftStore.Cluster.Settings;
 using RaftStore.Server.Tests.Support;
 using RaftStore.Storage.Files;
@@ -79,6 +81,25 @@ public sealed class EmbeddedServerTests : IDisposable
 
         await server.StopAsync().WaitAsync(Deadline);
         Assert.True(server.Stopping.IsCancellationRequested && server.Completion.IsCompletedSuccessfully);
+    }
+
+    [Fact]
+    public async Task Server_InAnAspNetCoreApplication_ServesItAndOutlivesIt()
+    {
+        await using RaftStoreServer server = await RaftStoreServer.StartAsync(new() { DataDirectory = _data.FullName });
+        await server.WaitUntilReadyAsync().WaitAsync(Deadline);
+        Uri key = new(server.ClientUrls[0], "/v1/kv/greeting");
+        (await _client.PutAsync(key, new StringContent("hello"))).EnsureSuccessStatusCode();
+        WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
+        Microsoft.AspNetCore.TestHost.WebHostBuilderExtensions.UseTestServer(builder.WebHost);
+        await using WebApplication app = builder.Build();
+        app.Run(async context => await context.Response.WriteAsync(await _client.GetStringAsync(key)));
+        await app.StartAsync();
+        using HttpClient visitor = Microsoft.AspNetCore.TestHost.HostBuilderTestServerExtensions.GetTestClient(app);
+
+        Assert.Equal("hello", await visitor.GetStringAsync("/"));
+        await app.StopAsync();
+        Assert.Equal("hello", await _client.GetStringAsync(key));
     }
 
     [Fact]
