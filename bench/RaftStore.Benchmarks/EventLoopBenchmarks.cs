@@ -7,7 +7,7 @@ using RaftStore.Storage.Files;
 namespace RaftStore.Benchmarks;
 
 /// <summary>Consensus alone: three replicas in this process, without HTTP and sockets.</summary>
-public class PumpBenchmarks
+public class EventLoopBenchmarks
 {
     /// <summary>Concurrent requests, all from one thread.</summary>
     private const int Together = 1000;
