@@ -16,10 +16,10 @@ internal sealed record ApiRequest
     /// <summary>Whether the request may change the store. Such a request is retried only if the last attempt certainly changed nothing.</summary>
     public bool IsWrite { get; init; }
 
-    /// <summary>Whether to ask the leader first.</summary>
+    /// <summary>Whether to try the leader first.</summary>
     public bool PrefersLeader { get; init; }
 
-    /// <summary>Makes the cluster apply a write only once, however often it is sent; null for an ordinary write.</summary>
+    /// <summary>Makes the cluster apply a write at most once, even if it is retried; null for an ordinary write.</summary>
     public string? IdempotencyKey { get; init; }
 
     /// <summary>The lock that must still be held; null for none.</summary>
@@ -37,16 +37,16 @@ internal sealed record ApiRequest
     /// <summary>The body. A write always has one, even if empty.</summary>
     public ReadOnlyMemory<byte> Body { get; init; }
 
-    /// <summary>The media type of the body; null sends none.</summary>
+    /// <summary>The value of the Content-Type header; null to omit the header.</summary>
     public string? ContentType { get; init; }
 
-    /// <summary>The media type to ask for; null sends none.</summary>
+    /// <summary>The value of the Accept header; null to omit the header.</summary>
     public string? Accept { get; init; }
 
     /// <summary>A conditional header, if any.</summary>
     public (string Name, string Value)? Condition { get; init; }
 
-    /// <summary>The only endpoint to ask, for requests about one node; null lets any node respond.</summary>
+    /// <summary>The endpoint for a request about one specific node; null if any node may respond.</summary>
     public Uri? OnlyEndpoint { get; init; }
 
     /// <summary>A read that goes to the leader first.</summary>

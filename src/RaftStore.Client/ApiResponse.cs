@@ -41,16 +41,16 @@ internal sealed class ApiResponse
     /// <summary>The id of the responding node's cluster; null if the node has no cluster id yet.</summary>
     public string? ClusterId => Header(ClusterHeader);
 
-    /// <summary>Whether the node refused because it belongs to a cluster other than the one the request names.</summary>
+    /// <summary>Whether the node refused the request because the request's cluster id does not match the node's.</summary>
     public bool IsOfAnotherCluster => Status == 421;
 
     public bool IsSuccess => Status is >= 200 and < 300;
 
-    /// <summary>The error body; empty if there is none (as in Kestrel's own refusals) or it cannot be read.</summary>
+    /// <summary>The error body; empty if it is missing or unreadable. Kestrel's own error responses have no body.</summary>
     public ProblemResponse Problem => _problem ??= ReadProblem();
 
-    /// <summary>What an error response means for the call. A read changes nothing. For a write, the body says whether it was applied. Without a body, a 4xx
-    /// certainly changed nothing, and any other status leaves the outcome unknown, because it may come from a proxy.</summary>
+    /// <summary>Whether the failed request may have changed the store. A read never does. For a write, the error body gives the outcome. Without a body, a 4xx
+    /// means "not applied". Any other status means "unknown", because the response may come from a proxy.</summary>
     public Outcome Outcome => !_isWrite ? Outcome.NotApplied : Problem.Outcome switch
     {
         "not-applied" => Outcome.NotApplied,
@@ -106,7 +106,7 @@ internal sealed class ApiResponse
         }
     }
 
-    /// <summary>The exception for a response that no RaftStore node would give.</summary>
+    /// <summary>Creates the exception for a malformed response.</summary>
     public RaftStoreException Malformed(string what, Exception? inner = null) =>
         new(_isWrite ? Outcome.Unknown : Outcome.NotApplied, $"{Endpoint.Authority} returned {Status}, but {what}; is it a RaftStore node?", inner)
         {
@@ -128,7 +128,7 @@ internal sealed class ApiResponse
             Attempts = Attempts,
         };
 
-    /// <summary>Names both clusters, if the node refused because it belongs to another one.</summary>
+    /// <summary>If the node refused because of a cluster id mismatch, a message with both ids; otherwise null.</summary>
     private string? OtherCluster => IsOfAnotherCluster && _requestedCluster is not null && ClusterId is { } own
         ? $"{Endpoint.Authority} is in cluster {own}, not {_requestedCluster}" : null;
 

@@ -3,7 +3,7 @@ using System.Security.Authentication;
 
 namespace RaftStore.Client;
 
-/// <summary>How one attempt ended: with a response, or with an error and whether the request may have been sent.</summary>
+/// <summary>The result of one attempt: a response or an error. For an error, it also records whether the request may have been sent.</summary>
 internal readonly struct Attempt
 {
     public Attempt(ApiResponse response)
@@ -28,7 +28,7 @@ internal readonly struct Attempt
     /// <summary>Whether bytes of the request may have reached the node.</summary>
     public bool MayHaveBeenSent { get; }
 
-    /// <summary>Whether this client gave up waiting.</summary>
+    /// <summary>Whether the attempt timed out on the client side.</summary>
     public bool TimedOut { get; }
 
     /// <summary>Describes the failure. In an error message, the text follows the endpoint's address.</summary>

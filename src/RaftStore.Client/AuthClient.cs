@@ -2,8 +2,8 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace RaftStore.Client;
 
-/// <summary>Shows and changes users, roles and tokens. Thread-safe. Except for <see cref="IsEnabledAsync"/> and <see cref="LogInAsync"/>, all calls need the
-/// permission <c>auth</c>.</summary>
+/// <summary>Manages users, roles and tokens. Thread-safe. Except for <see cref="IsEnabledAsync"/> and <see cref="LogInAsync"/>, all calls need the permission
+/// <c>auth</c>.</summary>
 public sealed class AuthClient
 {
     private const string Target = "/v1/auth";
@@ -36,7 +36,7 @@ public sealed class AuthClient
     /// <summary>Creates a user, or changes one.</summary>
     /// <param name="password">Null to keep the current password. A user without a password needs a client certificate with their name.</param>
     /// <param name="roles">Null to keep the current roles.</param>
-    /// <param name="condition">Whether the user must already exist, or must not.</param>
+    /// <param name="condition">Optionally requires that the user exists, or that the user does not exist.</param>
     /// <exception cref="RaftStoreException">Status 412: the user exists. Status 404: the user does not exist.</exception>
     public Task PutUserAsync(
         string name, string? password, IReadOnlyList<string>? roles, WriteCondition condition = default, CancellationToken cancellationToken = default)
@@ -71,7 +71,7 @@ public sealed class AuthClient
 
     /// <summary>Creates a token for a machine.</summary>
     /// <param name="ttl">Its time to live; null if it never expires.</param>
-    /// <returns>The token with its secret, <see cref="TokenInfo.Token"/>, which cannot be read again.</returns>
+    /// <returns>The new token. Its secret (<see cref="TokenInfo.Token"/>) cannot be retrieved later.</returns>
     public async Task<TokenInfo> MakeTokenAsync(string name, IReadOnlyList<string> roles, TimeSpan? ttl = null, CancellationToken cancellationToken = default)
     {
         CreateTokenRequest body = new(name, roles, ttl is { } lifetime ? ApiDuration.Format(lifetime) : null);
@@ -80,7 +80,7 @@ public sealed class AuthClient
         return new TokenInfo(name, roles, created.Expires, created.Token);
     }
 
-    /// <summary>Deletes a machine's token.</summary>
+    /// <summary>Deletes a machine token.</summary>
     /// <returns>False if the token does not exist.</returns>
     public Task<bool> DeleteTokenAsync(string name, CancellationToken cancellationToken = default) => DeleteAsync("tokens", name, cancellationToken);
 

@@ -1,7 +1,7 @@
 namespace RaftStore.Client;
 
-/// <summary>Pins this client to one cluster. Every request that is not for a specific node carries the cluster id, and nodes of other clusters refuse the
-/// request. If no id is configured, the client first asks every endpoint for its cluster id, because the endpoints may belong to different clusters.</summary>
+/// <summary>Pins this client to one cluster. Requests carry the cluster id, unless they target a specific node. Nodes of other clusters refuse such requests.
+/// If no id is configured, the client first asks every endpoint for its cluster id, because the endpoints may belong to different clusters.</summary>
 /// <remarks>Thread-safe.</remarks>
 internal sealed class ClusterPin(RaftStoreClientOptions options, HttpTransport transport, EndpointSet endpoints)
 {
@@ -30,7 +30,7 @@ internal sealed class ClusterPin(RaftStoreClientOptions options, HttpTransport t
     public ValueTask<Attempt?> PrepareAsync(ApiRequest call, CancellationToken cancellationToken) =>
         call.OnlyEndpoint is null ? VerifyClusterAsync(call.IsWrite, cancellationToken) : default;
 
-    /// <summary>Sends the call once, if the endpoints belong to one cluster. Connection errors are in the result, not thrown.</summary>
+    /// <summary>Verifies that the endpoints belong to one cluster, then sends the request once. Connection errors are returned, not thrown.</summary>
     /// <exception cref="RaftStoreException">The endpoints belong to more than one cluster; nothing was sent.</exception>
     public async Task<Attempt> SendAsync(Uri endpoint, ApiRequest call, CancellationToken cancellationToken)
     {
@@ -53,14 +53,14 @@ internal sealed class ClusterPin(RaftStoreClientOptions options, HttpTransport t
         return attempt;
     }
 
-    /// <summary>Sends the call like <see cref="SendAsync"/>, but the caller reads the body of a 200 response; see
+    /// <summary>Sends the request like <see cref="SendAsync"/>, but the caller reads the body of a 200 response; see
     /// <see cref="HttpTransport.BeginAsync"/>.</summary>
     /// <exception cref="RaftStoreException">The endpoints belong to more than one cluster; nothing was sent.</exception>
     public async Task<(HttpResponseMessage? Message, Attempt Attempt)> BeginAsync(Uri endpoint, ApiRequest call, CancellationToken cancellationToken) =>
         await VerifyClusterAsync(call.IsWrite, cancellationToken) is { } timedOut
             ? (null, timedOut) : await transport.BeginAsync(endpoint, call, cancellationToken);
 
-    /// <summary>Waits until a request can only reach the right cluster, or until it is clear that no node responds.</summary>
+    /// <summary>Waits until the cluster id is verified, or until it is clear that no node responds.</summary>
     /// <returns>Null if the request may be sent; a failed attempt if the wait was cancelled.</returns>
     private async ValueTask<Attempt?> VerifyClusterAsync(bool isWrite, CancellationToken cancellationToken)
     {
@@ -159,7 +159,7 @@ internal sealed class ClusterPin(RaftStoreClientOptions options, HttpTransport t
         HashSet<string> members = [.. cluster.Members.Select(member => AddressOf(member.Client)).OfType<string>()];
         Uri[] nonMembers = [.. silent.Where(endpoint => !members.Contains(AddressOf(endpoint)))];
 
-        // If this client reaches the nodes at other addresses than the member list shows, as behind a proxy, addresses cannot identify non-members.
+        // Behind a proxy, for example, the endpoints differ from the addresses in the member list. Non-members then cannot be identified by address.
         if (nonMembers.Length * 2 < options.Endpoints.Count || !responding.All(endpoint => members.Contains(AddressOf(endpoint))))
         {
             return Allowed.All;

@@ -2,7 +2,7 @@ using System.Text.Json;
 
 namespace RaftStore.Client;
 
-/// <summary>The replicated settings of a cluster, in the server's order. A newer server may have more of them than this client knows.</summary>
+/// <summary>The replicated settings of a cluster, in the server's order. A newer server may return settings that this client does not know.</summary>
 public sealed class ClusterSettings
 {
     private readonly List<KeyValuePair<string, string>> _all;

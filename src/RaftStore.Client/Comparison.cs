@@ -3,7 +3,7 @@ using System.Text.Json;
 
 namespace RaftStore.Client;
 
-/// <summary>What a <see cref="Comparison"/> looks at.</summary>
+/// <summary>The field that a <see cref="Comparison"/> tests.</summary>
 public enum ComparisonTarget
 {
     /// <summary>How many times the key was written since it was created; 0 if it does not exist.</summary>
@@ -16,7 +16,7 @@ public enum ComparisonTarget
     ModRevision,
 }
 
-/// <summary>How a <see cref="Comparison"/> compares.</summary>
+/// <summary>The operator of a <see cref="Comparison"/>.</summary>
 public enum ComparisonOperator
 {
     /// <summary>The stored value equals the given one.</summary>
@@ -51,18 +51,18 @@ public sealed class Comparison
     public static Comparison Of(string key, ComparisonTarget target, ComparisonOperator how, long number) =>
         Of(Encoding.UTF8.GetBytes(key), target, how, number);
 
-    /// <summary>Compares the value, in byte order. Does not hold if the key does not exist, whatever the operator.</summary>
+    /// <summary>Compares the value, in byte order. For a missing key, the comparison fails with every operator.</summary>
     public static Comparison OfValue(ReadOnlyMemory<byte> key, ComparisonOperator how, ReadOnlyMemory<byte> value) =>
         new(key, "value", how, JsonSerializer.SerializeToElement(value, ApiJson.Default.ReadOnlyMemoryByte));
 
-    /// <summary>Compares the value, in the order of its UTF-8 bytes. Does not hold if the key does not exist, whatever the operator.</summary>
+    /// <summary>Compares the value, in the order of its UTF-8 bytes. For a missing key, the comparison fails with every operator.</summary>
     public static Comparison OfValue(string key, ComparisonOperator how, string value) =>
         OfValue(Encoding.UTF8.GetBytes(key), how, Encoding.UTF8.GetBytes(value));
 
-    /// <summary>Holds if the key exists. If <c>exists</c> is false, holds if the key does not exist.</summary>
+    /// <summary>Tests that the key exists or, if <c>exists</c> is false, that it is missing.</summary>
     public static Comparison Exists(ReadOnlyMemory<byte> key, bool exists = true) =>
         new(key, "exists", ComparisonOperator.Equal, JsonSerializer.SerializeToElement(exists, ApiJson.Default.Boolean));
 
-    /// <summary>Holds if the key exists. If <c>exists</c> is false, holds if the key does not exist.</summary>
+    /// <summary>Tests that the key exists or, if <c>exists</c> is false, that it is missing.</summary>
     public static Comparison Exists(string key, bool exists = true) => Exists(Encoding.UTF8.GetBytes(key), exists);
 }

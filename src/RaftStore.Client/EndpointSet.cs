@@ -8,7 +8,7 @@ internal sealed class EndpointSet
     private readonly Lock _gate = new();
     private readonly string?[] _names;
 
-    /// <summary>Which endpoints did not respond when they were last asked.</summary>
+    /// <summary>True for each endpoint that did not respond to its last request.</summary>
     private readonly bool[] _silent;
     private int _current;
     private string? _leader;
@@ -24,7 +24,7 @@ internal sealed class EndpointSet
 
     public Uri[] All { get; }
 
-    /// <summary>Which endpoint to ask first: the leader if known, else the one that last responded. Stale reads go round-robin.</summary>
+    /// <summary>The endpoint to try first: the leader if known, otherwise the last endpoint that responded. Stale reads use round-robin.</summary>
     public int First(bool prefersLeader)
     {
         lock (_gate)
@@ -75,8 +75,8 @@ internal sealed class EndpointSet
         }
     }
 
-    /// <summary>Remembers whether an endpoint responds, and what it says about the leader.</summary>
-    /// <param name="response">Null if it did not respond.</param>
+    /// <summary>Records whether an endpoint responded, and which leader it reported.</summary>
+    /// <param name="response">Null if the endpoint did not respond.</param>
     public void Observe(Uri endpoint, ApiResponse? response)
     {
         int index = Array.IndexOf(All, endpoint);

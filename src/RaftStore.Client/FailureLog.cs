@@ -17,7 +17,7 @@ internal sealed class FailureLog
     /// <summary>Whether no node of the cluster accepted a connection in this round.</summary>
     public bool AllUnreachableThisRound { get; private set; } = true;
 
-    /// <summary>The longest Retry-After of a 429 in this round. A 503's Retry-After is ignored: it is in whole seconds, and elections end sooner.</summary>
+    /// <summary>The longest Retry-After of a 429 in this round. A 503's Retry-After is ignored, because elections take less than its one-second unit.</summary>
     public TimeSpan? RetryAfterThisRound { get; private set; }
 
     /// <summary>The longest time that a node took to refuse the request; null before the first refusal.</summary>
@@ -52,10 +52,10 @@ internal sealed class FailureLog
         }
     }
 
-    /// <summary>The exception for a write that a node may have received without responding.</summary>
+    /// <summary>Creates the exception for a write that got no response but may have reached a node.</summary>
     public RaftStoreException UnknownOutcome() => NoResponse(Outcome.Unknown);
 
-    /// <summary>The exception for a call that will not be retried. The outcome is "not applied", unless an attempt at a write has an unknown outcome.</summary>
+    /// <summary>Creates the exception for a call that will not be retried. The outcome is "not applied", unless a write attempt may have succeeded.</summary>
     public RaftStoreException GiveUp(ApiRequest? call = null) => call is { IsWrite: true } && MayHaveBeenReceived ? NoResponse(Outcome.Unknown)
         : _lastResponse is { } response ? response.ToException() : NoResponse(Outcome.NotApplied);
 

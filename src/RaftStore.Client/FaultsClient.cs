@@ -1,8 +1,8 @@
 namespace RaftStore.Client;
 
 /// <summary>Injects faults into nodes that run with <c>--enable-fault-injection</c>. Thread-safe.</summary>
-/// <remarks>Every call is about one node, and throws <see cref="RaftStoreException"/> if that node does not respond or refuses. Status 404 means
-/// that fault injection is off. Faults last until <see cref="HealAsync"/> or a restart of the node.</remarks>
+/// <remarks>Every call targets one node, and throws <see cref="RaftStoreException"/> if that node does not respond or refuses. Status 404 means that fault
+/// injection is off. Faults last until <see cref="HealAsync"/> or a restart of the node.</remarks>
 public sealed class FaultsClient
 {
     private const string FaultsTarget = "/v1/faults";

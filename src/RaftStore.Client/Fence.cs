@@ -1,11 +1,11 @@
 namespace RaftStore.Client;
 
-/// <summary>Binds a write to a lock: the write is refused unless this token still holds the lock when the write is applied.</summary>
+/// <summary>Binds a write to a lock: the write is refused unless the lock is still held with this token when the write is applied.</summary>
 /// <param name="Lock">The lock's name.</param>
 /// <param name="Token">The fencing token of the lock's holder.</param>
 public sealed record Fence(string Lock, long Token)
 {
-    /// <summary>Reads the value of the header <c>RaftStore-Fence</c>, which <c>kvctl lock</c> also passes to the program that it runs.</summary>
+    /// <summary>Parses a <c>RaftStore-Fence</c> header value. <c>kvctl lock</c> passes the same format to its child process.</summary>
     /// <returns>Null if the value is malformed.</returns>
     public static Fence? Parse(string text)
     {

@@ -1,9 +1,7 @@
 namespace RaftStore.Client;
 
-/// <summary>
-/// The running attempts of one call. A write has at most one. A read may have several: if a node is slow, the next one is asked too, and the
-/// first response wins.
-/// </summary>
+/// <summary>The running attempts of one call. A write has at most one running attempt. A read may have several: if a node is slow, the read is also sent to the
+/// next node, and the first response wins.</summary>
 /// <remarks>Not thread-safe.</remarks>
 internal sealed class HedgedRequest
 {

@@ -19,7 +19,7 @@ public sealed class HeldLease : IAsyncDisposable
     /// <summary>The lease's id, for <see cref="PutOptions.Lease"/>.</summary>
     public long Id => _lease.Id;
 
-    /// <summary>Cancelled when the lease has ended, or may have ended because no renewal succeeded in time. Its keys are then gone, or soon will be.</summary>
+    /// <summary>Cancelled when the lease ends, or when no renewal succeeds in time. The lease's keys are then already deleted, or soon will be.</summary>
     public CancellationToken Lost => _lost.Token;
 
     /// <summary>Stops renewing, and revokes the lease. If no node responds, the lease expires after its time to live.</summary>
@@ -47,7 +47,7 @@ public sealed class HeldLease : IAsyncDisposable
         _lost.Dispose();
     }
 
-    /// <summary>Renews three times per TTL. The new TTL counts from when the renewal was sent, the earliest time the cluster can have received it.</summary>
+    /// <summary>Renews three times per TTL. The TTL is measured from the time the renewal was sent, because the cluster cannot receive it earlier.</summary>
     private async Task RenewAsync(long renewedAt)
     {
         TimeProvider time = TimeProvider.System;

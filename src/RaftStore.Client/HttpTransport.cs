@@ -32,7 +32,7 @@ internal sealed class HttpTransport : IDisposable
         _http = new HttpMessageInvoker(handler);
     }
 
-    /// <summary>The cluster id in every request that is not about a single node; null while unknown.</summary>
+    /// <summary>The cluster id to send; null while unknown. Requests that target a specific node omit it.</summary>
     public string? ClusterId
     {
         get => _clusterId;
@@ -41,7 +41,7 @@ internal sealed class HttpTransport : IDisposable
 
     public void Dispose() => _http.Dispose();
 
-    /// <summary>Sends the call once. Errors are in the result, not thrown.</summary>
+    /// <summary>Sends the request once. Errors are returned, not thrown.</summary>
     public async Task<Attempt> SendAsync(Uri endpoint, ApiRequest call, CancellationToken cancellationToken)
     {
         using HttpRequestMessage request = Request(endpoint, call);
@@ -81,8 +81,8 @@ internal sealed class HttpTransport : IDisposable
         }
     }
 
-    /// <summary>Sends the call once. If the status is 200, the caller reads the body and disposes of the message.</summary>
-    /// <returns>The response message if the status is 200; otherwise null, and how the attempt ended.</returns>
+    /// <summary>Sends the request once. If the status is 200, the caller reads the body and disposes of the message.</summary>
+    /// <returns>The response message if the status is 200; otherwise null and the result of the attempt.</returns>
     public async Task<(HttpResponseMessage? Message, Attempt Attempt)> BeginAsync(Uri endpoint, ApiRequest call, CancellationToken cancellationToken)
     {
         using HttpRequestMessage request = Request(endpoint, call);
@@ -136,10 +136,10 @@ internal sealed class HttpTransport : IDisposable
     }
 }
 
-/// <summary>The body of one attempt at a write. It knows whether the request began to be sent; if not, the write may be retried.</summary>
-/// <remarks> This relies on two properties of <see cref="SocketsHttpHandler"/>, each with a test. The handler buffers the head of a request until the content
-/// writes itself, so no byte is sent while <see cref="Began"/> is false. And if a pooled connection is dead, it resends only requests without content. That is
-/// why a DELETE has empty content. </remarks>
+/// <summary>The body of one write attempt. It tracks whether sending has started. Until then, the write is safe to retry.</summary>
+/// <remarks>This class relies on two behaviors of <see cref="SocketsHttpHandler"/>, both covered by tests. First, the handler buffers the request headers until
+/// the content is serialized, so nothing is sent while <see cref="Began"/> is false. Second, if a pooled connection is dead, the handler resends only requests
+/// without content. A DELETE therefore carries empty content.</remarks>
 internal sealed class TrackedContent(ReadOnlyMemory<byte> body) : HttpContent
 {
     private volatile bool _began;

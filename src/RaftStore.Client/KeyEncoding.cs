@@ -5,13 +5,10 @@ using System.Text.Unicode;
 
 namespace RaftStore.Client;
 
-/// <summary>
-/// Writes keys into request targets. A key uses the plain form, <c>/v1/kv/a/b</c>, if no proxy on the way could change it. Every other key uses
-/// <c>key64</c>, which is base64url.
-/// </summary>
-/// <remarks>
-/// What proxies change: <c>.</c> and <c>..</c> segments (removed), empty segments (merged by some proxies), control characters and backslashes (refused or
-/// rewritten), and bytes that are not UTF-8 (re-encoded).
+/// <summary>Writes keys into request targets. A key uses the plain form, <c>/v1/kv/a/b</c>, unless a proxy might alter that path. Every other key uses
+/// <c>key64</c>, which is base64url.</summary>
+/// <remarks>Proxies may remove <c>.</c> and <c>..</c> segments, merge empty segments, reject or rewrite control characters and backslashes, and re-encode bytes
+/// that are not UTF-8.
 /// </remarks>
 internal static class KeyEncoding
 {
@@ -19,7 +16,7 @@ internal static class KeyEncoding
         SearchValues.Create("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~/"u8);
 
     /// <summary>The request target of one key.</summary>
-    /// <exception cref="ArgumentException">The key is empty: no request can name it.</exception>
+    /// <exception cref="ArgumentException">The key is empty.</exception>
     public static string Target(ReadOnlySpan<byte> key)
     {
         if (key.IsEmpty)
@@ -36,7 +33,7 @@ internal static class KeyEncoding
             ? ("", PercentEncode(bytes))
             : ("64", Base64Url.EncodeToString(bytes));
 
-    /// <summary>Whether the plain form of this key reaches the server as the same key.</summary>
+    /// <summary>Whether this key reaches the server unchanged in the plain form.</summary>
     public static bool IsPlain(ReadOnlySpan<byte> key)
     {
         if (!Utf8.IsValid(key))

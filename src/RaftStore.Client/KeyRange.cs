@@ -32,7 +32,7 @@ public readonly struct KeyRange
     /// <summary>Whether the range holds every key.</summary>
     public bool IsEverything => _start.IsEmpty && _end.IsEmpty;
 
-    /// <summary>The rest of the range after one of its keys, in the direction of the listing.</summary>
+    /// <summary>The part of the range that follows the given key, in the direction of the listing.</summary>
     internal KeyRange After(ReadOnlyMemory<byte> key, bool reverse)
     {
         if (reverse)
@@ -45,7 +45,7 @@ public readonly struct KeyRange
         return Between((byte[])[.. key.Span, 0], prefix.IsEmpty ? _end : (byte[])[.. prefix[..^1], (byte)(prefix[^1] + 1)]);
     }
 
-    /// <summary>Makes an operation of a transaction select this range.</summary>
+    /// <summary>Sets this range on a transaction's operation.</summary>
     internal T ApplyTo<T>(T operation)
         where T : KeySelector
     {

@@ -22,7 +22,7 @@ public sealed class LeasesClient
     }
 
     /// <summary>Creates a lease and keeps renewing it. Disposing of the result revokes the lease. <see cref="HeldLease.Lost"/> signals a lost lease.</summary>
-    /// <param name="ttl">How long its keys outlive this process; at least a second.</param>
+    /// <param name="ttl">How long the lease's keys survive if this process dies; at least a second.</param>
     /// <param name="cancellationToken">Cancels the call, not the lease.</param>
     public async Task<HeldLease> HoldAsync(TimeSpan ttl, CancellationToken cancellationToken = default)
     {

@@ -3,7 +3,7 @@ namespace RaftStore.Client;
 /// <summary>What to list, and in which order.</summary>
 public sealed class ListOptions
 {
-    /// <summary>Items per page, at most; 1 to <see cref="MaxPageSize"/>.</summary>
+    /// <summary>The maximum number of items per page, from 1 to <see cref="MaxPageSize"/>.</summary>
     public int PageSize { get; init; } = MaxPageSize;
 
     /// <summary>The largest page that a server returns.</summary>
@@ -28,12 +28,12 @@ public sealed class ListOptions
 /// <summary>One page of a listing.</summary>
 public sealed class ListPage
 {
-    /// <summary>The store's revision that all pages of the listing show.</summary>
+    /// <summary>The revision of the listing. It is the same for all pages.</summary>
     public required long Revision { get; init; }
 
-    /// <summary>The items in the order asked for.</summary>
+    /// <summary>The items, in the requested order.</summary>
     public required IReadOnlyList<KvItem> Items { get; init; }
 
-    /// <summary>From <see cref="RaftStoreClient.ListPageAsync"/>: where the next page begins; null after the last page.</summary>
+    /// <summary>The cursor of the next page; null on the last page. Only <see cref="RaftStoreClient.ListPageAsync"/> sets it.</summary>
     public string? Cursor { get; init; }
 }

@@ -13,15 +13,15 @@ internal sealed class ListStream(RaftStoreClientOptions client, ClusterPin clust
     /// <summary>A page ends at this many bytes of keys and values.</summary>
     private const int MaxPageBytes = 4 << 20;
 
-    /// <summary>How many connections in a row may break before their first item.</summary>
+    /// <summary>Maximum number of consecutive connections that break before delivering an item.</summary>
     private const int MaxEmptyAttempts = 3;
 
     private long? _revision = options.Revision;
     private ReadOnlyMemory<byte> _lastKey;
     private long _count;
 
-    /// <summary>Returns the items in pages; at least one, which may be empty.</summary>
-    /// <exception cref="RaftStoreException">No node sent the rest in time, or the revision is compacted (status 410).</exception>
+    /// <summary>Returns the items in pages. There is always at least one page, which may be empty.</summary>
+    /// <exception cref="RaftStoreException">No node sent the remaining items in time, or the revision is compacted (status 410).</exception>
     public async IAsyncEnumerable<ListPage> RunAsync([EnumeratorCancellation] CancellationToken caller)
     {
         (List<KvItem> page, long pageBytes) = ([], 0);

@@ -24,7 +24,7 @@ public sealed class LocksClient
     public async Task<HeldLock?> AcquireAsync(
         string name, TimeSpan wait, TimeSpan? ttl = null, string? owner = null, CancellationToken cancellationToken = default)
     {
-        // A request that names an owner can be sent to several nodes, and keeps its position in the lock's queue if one node hangs.
+        // With an owner name, the request can be retried on another node without losing its position in the lock's queue.
         string self = owner ?? Guid.NewGuid().ToString("N");
         TimeSpan lifetime = ttl ?? DefaultTtl;
         if (await TryAcquireAsync(name, wait, lifetime, self, cancellationToken) is null)
@@ -32,7 +32,7 @@ public sealed class LocksClient
             return null;
         }
 
-        // Another node may still be processing an earlier attempt, and would release the lock when it gives up. Acquiring the lock again prevents that.
+        // An earlier attempt may still be pending on another node, and its timeout would release the lock. Acquiring the lock again prevents that.
         long sentAt = TimeProvider.System.GetTimestamp();
         return await TryAcquireAsync(name, TimeSpan.Zero, lifetime, self, cancellationToken) is { } held
             ? new HeldLock(new Fence(name, held.Token), new HeldLease(_leases, new Lease { Id = held.Lease, Ttl = lifetime }, sentAt)) : null;

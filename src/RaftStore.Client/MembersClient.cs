@@ -1,7 +1,7 @@
 namespace RaftStore.Client;
 
 /// <summary>Changes the members and the leader of the cluster. Thread-safe.</summary>
-/// <remarks>A member is given by its id or its name. Every call except a repair returns when the change is done. A refused call throws
+/// <remarks>Specify a member by its id or its name. Every call except a repair returns when the change is done. A refused call throws
 /// <see cref="RaftStoreException"/> with status 404 or 409 and the reason, and changes nothing.</remarks>
 public sealed class MembersClient
 {
@@ -49,8 +49,8 @@ public sealed class MembersClient
     /// may be started after this call.</summary>
     /// <param name="member">The id or name of the member that leaves.</param>
     /// <param name="name">The new member's name.</param>
-    /// <param name="peer">The host:port of the new member that others dial.</param>
-    /// <param name="force">Replaces the member even if a third node responds at <paramref name="peer"/>.</param>
+    /// <param name="peer">The host:port at which other members reach the new member.</param>
+    /// <param name="force">Replaces the member even if an unrelated node responds at <paramref name="peer"/>.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>The new member's id.</returns>
     public Task<string> ReplaceAsync(string member, string name, string peer, bool force = false, CancellationToken cancellationToken = default)
@@ -59,7 +59,7 @@ public sealed class MembersClient
     /// <summary>Replaces a quarantined member's state with the leader's, and waits briefly for the repair to finish. The repair continues in the background;
     /// call again to see its progress.</summary>
     /// <param name="member">Its id or name.</param>
-    /// <param name="trustState">True declares the member's own state correct, unless a majority disagrees.</param>
+    /// <param name="trustState">True to accept the member's own state as correct, unless a majority disagrees.</param>
     /// <param name="cancellationToken">Cancels the call, not the repair.</param>
     public async Task<RepairProgress> RepairAsync(string member, bool trustState = false, CancellationToken cancellationToken = default)
     {

@@ -43,7 +43,7 @@ public sealed class Operation
 
     /// <summary>Reads a range. The read sees the writes of earlier operations in the transaction.</summary>
     /// <param name="range">The keys to read.</param>
-    /// <param name="limit">The maximum number of items to return; null for all, if the cluster's setting <c>rangeKeysMax</c> allows it.</param>
+    /// <param name="limit">The maximum number of items to return; null for all. The cluster's setting <c>rangeKeysMax</c> still applies.</param>
     public static Operation Get(KeyRange range, int? limit = null) => new(new(Get: range.ApplyTo(new GetOperation(limit))), onlyReads: true);
 
     /// <summary>Runs a nested transaction. Its comparisons also see the state before the outermost transaction.</summary>

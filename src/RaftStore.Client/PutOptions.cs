@@ -9,10 +9,10 @@ public sealed class PutOptions
     /// <summary>Whether to return the replaced version.</summary>
     public bool WithPrevious { get; init; }
 
-    /// <summary>A unique key of 1 to 64 visible ASCII characters. The client then retries until it knows the outcome; the write applies once.</summary>
+    /// <summary>A unique key of 1 to 64 visible ASCII characters. With this key, the client can retry safely: the write is applied at most once.</summary>
     public string? IdempotencyKey { get; init; }
 
-    /// <summary>The lock that must still be held when the write is applied; null for none. Otherwise the write fails with status 412.</summary>
+    /// <summary>The lock that must still be held when the write is applied; null for none. If the lock was lost, the write fails with status 412.</summary>
     public Fence? Fence { get; init; }
 
     /// <summary>The id of the key's lease; null for none. The key is deleted when the lease ends.</summary>
@@ -34,10 +34,10 @@ public sealed class PutResult
     /// <summary>The key's version after this write; 0 if it was not applied.</summary>
     public long Version { get; init; }
 
-    /// <summary>The version that was replaced, if it was asked for and there was one.</summary>
+    /// <summary>The replaced item; null if there was none or it was not requested.</summary>
     public KvItem? Previous { get; init; }
 
-    /// <summary>If the condition failed: the key's current mod revision, 0 if the key does not exist, null if the response does not say.</summary>
+    /// <summary>If the condition failed: the key's current mod revision, 0 if the key does not exist, null if the response omits it.</summary>
     public long? CurrentModRevision { get; init; }
 }
 
@@ -53,6 +53,6 @@ public sealed class DeleteResult
     /// <summary>How many keys were deleted.</summary>
     public long Deleted { get; init; }
 
-    /// <summary>If the condition failed: the key's current mod revision, 0 if the key does not exist, null if the response does not say.</summary>
+    /// <summary>If the condition failed: the key's current mod revision, 0 if the key does not exist, null if the response omits it.</summary>
     public long? CurrentModRevision { get; init; }
 }

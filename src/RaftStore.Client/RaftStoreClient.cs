@@ -3,13 +3,10 @@ using System.Text.Json;
 
 namespace RaftStore.Client;
 
-/// <summary>
-/// A client of one RaftStore cluster. It asks the leader first, tries the next endpoint when one fails, and retries only
-/// what is safe: reads, and writes that certainly changed nothing. If a node may have received a write but did not respond,
-/// the write is not sent again: it fails with <see cref="Outcome.Unknown"/>.
-/// </summary>
-/// <remarks>
-/// Thread-safe; create one and keep it. Keys and values are not copied, so do not change them during a call. Every method may throw
+/// <summary>A client of one RaftStore cluster. The client tries the leader first, and fails over to the other endpoints. It retries reads, and writes that
+/// certainly changed nothing. If a write got no response but may have reached a node, the write is not retried and fails with
+/// <see cref="Outcome.Unknown"/>.</summary>
+/// <remarks>Thread-safe; create one client and reuse it. Keys and values are not copied, so do not change them during a call. Every method may throw
 /// <see cref="RaftStoreException"/>. A cancelled write may have been applied.
 /// </remarks>
 public sealed class RaftStoreClient : IDisposable
@@ -63,7 +60,7 @@ public sealed class RaftStoreClient : IDisposable
 
     /// <summary>Reads one key.</summary>
     /// <exception cref="RaftStoreException">Status 410: the revision is compacted. Status 400: the revision is in the future.</exception>
-    /// <exception cref="ArgumentException">A linearizable read has a limit on its staleness.</exception>
+    /// <exception cref="ArgumentException">A maximum staleness was specified for a linearizable read.</exception>
     public async Task<GetResult> GetAsync(ReadOnlyMemory<byte> key, ReadOptions options, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(options);
@@ -136,7 +133,7 @@ public sealed class RaftStoreClient : IDisposable
     }
 
     /// <summary>Deletes every key of a range in one revision.</summary>
-    /// <exception cref="RaftStoreException">Status 413: the range holds more keys than the setting <c>rangeKeysMax</c>, if set; none was deleted.</exception>
+    /// <exception cref="RaftStoreException">Status 413: the range has more keys than the setting <c>rangeKeysMax</c> allows. Nothing was deleted.</exception>
     /// <exception cref="ArgumentException">The range is <see cref="KeyRange.All"/>.</exception>
     public async Task<DeleteResult> DeleteRangeAsync(KeyRange range, CancellationToken cancellationToken = default)
     {
@@ -149,7 +146,7 @@ public sealed class RaftStoreClient : IDisposable
     }
 
     /// <summary>Evaluates the comparisons, then runs one of two branches in one revision. When this returns, a majority has the writes on disk.</summary>
-    /// <exception cref="RaftStoreException">Status 400 or 413: the transaction breaks a rule or a limit, and nothing was done.</exception>
+    /// <exception cref="RaftStoreException">Status 400 or 413: the transaction is invalid or exceeds a limit. Nothing was changed.</exception>
     public async Task<TransactionResult> TransactAsync(Transaction transaction, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(transaction);
@@ -158,9 +155,9 @@ public sealed class RaftStoreClient : IDisposable
         return TransactionResult.Of(response.Read(ApiJson.Default.TransactionResponse));
     }
 
-    /// <summary>Runs a transaction that is written as the HTTP API's JSON.</summary>
+    /// <summary>Runs a transaction given in the JSON format of the HTTP API.</summary>
     /// <returns>Whether all comparisons held, and the response's JSON.</returns>
-    /// <exception cref="RaftStoreException">Status 400 or 413: the transaction breaks a rule or a limit, and nothing was done.</exception>
+    /// <exception cref="RaftStoreException">Status 400 or 413: the transaction is invalid or exceeds a limit. Nothing was changed.</exception>
     public async Task<(bool Succeeded, ReadOnlyMemory<byte> Response)> TransactAsync(ReadOnlyMemory<byte> json, CancellationToken cancellationToken = default)
     {
         ApiResponse response = await _runner.RunAsync(Transact(json, isWrite: true), cancellationToken);
@@ -170,7 +167,7 @@ public sealed class RaftStoreClient : IDisposable
     /// <summary>Lists one page of a range, in byte order.</summary>
     /// <param name="range">The keys to list; the same for every page of a listing.</param>
     /// <param name="options">What to list; the same for every page of a listing.</param>
-    /// <param name="cursor">The <see cref="ListPage.Cursor"/> of the page before; null for the first page.</param>
+    /// <param name="cursor">The <see cref="ListPage.Cursor"/> of the previous page; null for the first page.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <exception cref="RaftStoreException">Status 410: the revision of the first page was compacted in the meantime.</exception>
     public async Task<ListPage> ListPageAsync(KeyRange range, ListOptions? options = null, string? cursor = null, CancellationToken cancellationToken = default)
@@ -201,7 +198,7 @@ public sealed class RaftStoreClient : IDisposable
 
     /// <summary>Lists a range in byte order, all as of one revision, in one stream. If a connection breaks, the listing continues on another node.</summary>
     /// <returns>At least one page, which may be empty. Only one page is in memory at a time.</returns>
-    /// <exception cref="RaftStoreException">Status 410: the revision was compacted while the caller paused, or a connection was broken.</exception>
+    /// <exception cref="RaftStoreException">Status 410: the revision was compacted while the caller was paused or the connection was down.</exception>
     public IAsyncEnumerable<ListPage> ListPagesAsync(KeyRange range, ListOptions? options = null, CancellationToken cancellationToken = default)
     {
         options ??= new ListOptions();
@@ -253,8 +250,8 @@ public sealed class RaftStoreClient : IDisposable
         return await CompactAsync(ApiRequest.Write(HttpMethod.Post, "/v1/compact").WithJson(new(revision), ApiJson.Default.CompactRequest), cancellationToken);
     }
 
-    /// <summary>Raises the revision above any revision that another store can have issued, and drops all history. Call this before migrating that store's data
-    /// and clients here: the old store's revisions then count as compacted.</summary>
+    /// <summary>Raises the revision above all revisions of another store, and drops all history. Call this before migrating that store's data and clients here:
+    /// the old store's revisions then count as compacted.</summary>
     /// <param name="aboveRevision">The other store's last known revision; 0 if unknown.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>The store's new revision.</returns>
@@ -266,15 +263,15 @@ public sealed class RaftStoreClient : IDisposable
         return await CompactAsync(call, cancellationToken);
     }
 
-    /// <summary>Asks one node, and no other, for its own state.</summary>
+    /// <summary>Gets the status of one node. The request is never sent to another endpoint.</summary>
     public async Task<NodeStatus> StatusAsync(Uri endpoint, CancellationToken cancellationToken = default)
     {
         var call = new ApiRequest { Method = HttpMethod.Get, Target = "/v1/status", OnlyEndpoint = endpoint };
         return (await _runner.RunAsync(call, cancellationToken)).Read(ApiJson.Default.NodeStatus);
     }
 
-    /// <summary>Asks for the members and the leader. The request goes to the leader first, because only the leader knows the members' health.</summary>
-    /// <param name="endpoint">The only node to ask; null lets any node respond.</param>
+    /// <summary>Gets the members and the leader. The request goes to the leader first, because only the leader knows the members' health.</summary>
+    /// <param name="endpoint">The node to query; null if any node may respond.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     public async Task<ClusterStatus> ClusterAsync(Uri? endpoint = null, CancellationToken cancellationToken = default)
     {
@@ -282,13 +279,13 @@ public sealed class RaftStoreClient : IDisposable
         return (await _runner.RunAsync(call, cancellationToken)).Read(ApiJson.Default.ClusterStatus);
     }
 
-    /// <summary>Writes a snapshot of the whole store, as of one revision, to a stream. <see cref="RaftStoreClientOptions.Timeout"/> limits the time until a
-    /// node begins to send, and each pause after that.</summary>
+    /// <summary>Writes a snapshot of the whole store, as of one revision, to a stream. <see cref="RaftStoreClientOptions.Timeout"/> limits the wait for the
+    /// first byte, and each later pause in the download.</summary>
     /// <param name="stream">Receives the bytes of a snapshot file. The file's checksums are not verified here.</param>
     /// <param name="consistency">How recent the snapshot must be.</param>
     /// <param name="progress">Receives the number of bytes written so far, on the writing thread.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
-    /// <exception cref="RaftStoreException">No node sent a snapshot, or the download broke off and the stream holds a partial snapshot.</exception>
+    /// <exception cref="RaftStoreException">No node sent a snapshot, or the download was interrupted and the stream holds a partial snapshot.</exception>
     public Task<SnapshotResult> SnapshotAsync(
         Stream stream, ReadConsistency consistency = ReadConsistency.Linearizable, IProgress<long>? progress = null,
             CancellationToken cancellationToken = default)

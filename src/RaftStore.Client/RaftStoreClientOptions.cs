@@ -6,27 +6,25 @@ namespace RaftStore.Client;
 /// <summary>How a <see cref="RaftStoreClient"/> reaches the cluster. Read once, when the client is created.</summary>
 public sealed class RaftStoreClientOptions
 {
-    /// <summary>The client addresses of the nodes, <c>http://host:port</c> or <c>https://host:port</c>; at least one. Any node takes any request.</summary>
+    /// <summary>The client addresses of the nodes, <c>http://host:port</c> or <c>https://host:port</c>; at least one. Any node can serve any request.</summary>
     public required IReadOnlyList<Uri> Endpoints { get; init; }
 
-    /// <summary>For <c>https</c> endpoints: how to check their certificates, and the client certificate. Null trusts what the system trusts.</summary>
+    /// <summary>The certificate validation and client certificate for <c>https</c> endpoints. Null uses the system's trust store.</summary>
     public SslClientAuthenticationOptions? Tls { get; init; }
 
     /// <summary>The credentials: the scheme <c>Bearer</c> with a token, or <c>Basic</c> with a name and password. Null to be
     /// anonymous, or to authenticate with the certificate in <see cref="Tls"/>.</summary>
     public AuthenticationHeaderValue? Authorization { get; init; }
 
-    /// <summary>
-    /// The id of the cluster to talk to, as <c>GET /v1/cluster</c> shows it. Null accepts the cluster that responds, if all responding endpoints
-    /// belong to the same one.
-    /// </summary>
+    /// <summary>The id of the cluster to talk to, as <c>GET /v1/cluster</c> shows it. If null, the client accepts any cluster, provided that all responding
+    /// endpoints belong to it.</summary>
     public string? ClusterId { get; init; }
 
-    /// <summary>Whether some endpoints may have no node. If false, the client refuses requests while at least half of the endpoints are unresponsive and are
-    /// not members of the responding cluster, because the caller may mean another cluster.</summary>
+    /// <summary>True if some endpoints may have no node behind them. If false, the client refuses requests while at least half of the endpoints are
+    /// unresponsive non-members of the responding cluster. This guards against using the wrong cluster.</summary>
     public bool EndpointsAreGuesses { get; init; }
 
-    /// <summary>A lock that must still be held when a key is written or a transaction is applied, unless that call names another lock.</summary>
+    /// <summary>The default fence for key writes and transactions: they fail unless this lock is still held. A call can specify another fence.</summary>
     public Fence? Fence { get; init; }
 
     /// <summary>
@@ -35,8 +33,8 @@ public sealed class RaftStoreClientOptions
     /// </summary>
     public TimeSpan Timeout { get; init; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>How long to wait for one node's response to a read before asking the next node too; the first response wins. Writes are never hedged, because
-    /// they might be applied twice.</summary>
+    /// <summary>How long a read waits for one node before it is also sent to the next node. The first response wins. Writes are never hedged, because they
+    /// might be applied twice.</summary>
     public TimeSpan HedgingDelay { get; init; } = TimeSpan.FromSeconds(2);
 
     /// <summary>How long connecting to one node may take before the next node is tried.</summary>
@@ -48,9 +46,8 @@ public sealed class RaftStoreClientOptions
     /// </summary>
     public TimeSpan RetryDelay { get; init; } = TimeSpan.FromMilliseconds(40);
 
-    /// <summary>
-    /// If all endpoints refuse the connection this many times in a row, the call fails early: no node is running there, and waiting longer rarely helps.
-    /// </summary>
+    /// <summary>A call fails early if all endpoints refuse the connection this many times in a row. The nodes are then down, and waiting rarely
+    /// helps.</summary>
     public int UnreachableRounds { get; init; } = 4;
 
     /// <summary>

@@ -7,13 +7,13 @@ namespace RaftStore.Client;
 /// </summary>
 public sealed class RaftStoreException : Exception
 {
-    /// <summary>The <see cref="Type"/> if the endpoints belong to different clusters, or to a cluster that the caller did not name.</summary>
+    /// <summary>The <see cref="Type"/> if the endpoints belong to several clusters, or to the wrong cluster.</summary>
     public const string WrongCluster = ErrorTypes.WrongCluster;
 
-    /// <summary>The <see cref="Type"/> if the history that a request needs is no longer there.</summary>
+    /// <summary>The <see cref="Type"/> if the requested revision has been compacted.</summary>
     public const string Compacted = ErrorTypes.Compacted;
 
-    /// <summary>Creates the failure of one request.</summary>
+    /// <summary>Creates an exception for a failed request.</summary>
     /// <param name="outcome">Whether the request may have changed the store.</param>
     /// <param name="message">What went wrong, in one line.</param>
     /// <param name="innerException">The error of the connection, if any.</param>
@@ -41,7 +41,7 @@ public sealed class RaftStoreException : Exception
     /// <summary>The leader's name in the last response; null if unknown.</summary>
     public string? Leader { get; init; }
 
-    /// <summary>The endpoint that gave the last response or failed last.</summary>
+    /// <summary>The endpoint of the last response or connection failure.</summary>
     public Uri? Endpoint { get; init; }
 
     /// <summary>How many times the request was tried, failed connections included.</summary>
@@ -71,6 +71,6 @@ public enum Outcome
     /// <summary>Nothing was changed; it is safe to retry. All failed reads are of this kind.</summary>
     NotApplied,
 
-    /// <summary>The write may have been applied, or may still be. Read the key before you write again.</summary>
+    /// <summary>The write may have been applied, or may be applied later. Read the key before you write again.</summary>
     Unknown,
 }

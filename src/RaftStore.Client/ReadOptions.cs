@@ -9,7 +9,7 @@ public sealed class ReadOptions
     /// <summary>The revision of the store to read at; null for the newest.</summary>
     public long? Revision { get; init; }
 
-    /// <summary>Waits until the responding node has this revision, such as the one of your last write; 0 does not wait.</summary>
+    /// <summary>Waits until the responding node has this revision, such as the revision of your last write; 0 does not wait.</summary>
     public long MinRevision { get; init; }
 
     /// <summary>Skips nodes whose state may be older than this; null for no limit. For stale reads only.</summary>
@@ -22,13 +22,13 @@ public enum ReadConsistency
     /// <summary>Sees every write that any node had acknowledged before the read began.</summary>
     Linearizable,
 
-    /// <summary>Returns what the responding node has, at once, even without a quorum. The response includes its revision and staleness.</summary>
+    /// <summary>Reads the responding node's local state immediately, even without a quorum. The response includes its revision and staleness.</summary>
     Stale,
 }
 
 /// <summary>The response to a read of one key.</summary>
 /// <param name="Item">The key's version; null if the key does not exist.</param>
-/// <param name="Revision">The store's revision at which this was read.</param>
+/// <param name="Revision">The store's revision at the time of the read.</param>
 /// <param name="Node">The name of the responding node, if the response includes it.</param>
 /// <param name="Staleness">The maximum age of a stale response; null for a linearizable read, or if the node cannot tell.</param>
 public sealed record GetResult(KvItem? Item, long Revision, string? Node, TimeSpan? Staleness)

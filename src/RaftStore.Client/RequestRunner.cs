@@ -1,13 +1,11 @@
 namespace RaftStore.Client;
 
-/// <summary>
-/// Retries a call until it has a response, as far as that is safe. Reads may always be retried. A write is retried only if the last
-/// attempt certainly changed nothing: the node said so, or no byte was sent.
-/// </summary>
+/// <summary>Sends a request, and retries it if that is safe. Reads may always be retried. A write is retried only if the last attempt certainly changed
+/// nothing: either the node reported "not applied", or nothing was sent.</summary>
 /// <remarks>Thread-safe.</remarks>
 internal sealed class RequestRunner : IDisposable
 {
-    /// <summary>How far the backoff between rounds grows beyond <see cref="RaftStoreClientOptions.RetryDelay"/>.</summary>
+    /// <summary>The maximum backoff between rounds, as a multiple of <see cref="RaftStoreClientOptions.RetryDelay"/>.</summary>
     private const int MaxRetryDelayGrowth = 16;
 
     private readonly RaftStoreClientOptions _options;
@@ -149,7 +147,7 @@ internal sealed class RequestRunner : IDisposable
             string? leader = response.Header("RaftStore-Leader");
             endpoints.Learn(endpoint, response.Header("RaftStore-Node"), leader, response.Number("RaftStore-Term"));
             hinted = endpoints.Find(leader);
-            // A node with a full disk returns 507 without checking whether an earlier attempt was applied, so the 507 is not final after such an attempt.
+            // A node with a full disk returns 507 without looking for earlier attempts. If an earlier attempt may have been applied, the 507 is not final.
             if (IsFinal(call, response) && !(response.Status == 507 && failure.MayHaveBeenReceived))
             {
                 response.Attempts = failure.Attempts + 1;

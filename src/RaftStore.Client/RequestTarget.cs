@@ -70,11 +70,11 @@ internal sealed class RequestTarget
         return options.Ttl is { } ttl ? Add("ttl", ApiDuration.Format(ttl)) : this;
     }
 
-    /// <summary>Adds how recent a read must be, unless it is the default.</summary>
+    /// <summary>Adds the read's consistency parameters, omitting defaults.</summary>
     public RequestTarget Add(ReadConsistency consistency) =>
         consistency == ReadConsistency.Stale ? Add("consistency", "stale") : this;
 
-    /// <summary>Adds how recent a read must be, unless it is the default.</summary>
+    /// <summary>Adds the read's consistency parameters, omitting defaults.</summary>
     public RequestTarget Add(ReadOptions options)
     {
         Add(options.Consistency).AddRevision(options.Revision);

@@ -1,17 +1,17 @@
 namespace RaftStore.Client;
 
-/// <summary>The order in which one request tries the endpoints: each endpoint once per round. A leader hint may choose the next endpoint, but never one that
-/// was already tried in this round, so stale hints that point at each other cannot cause a loop.</summary>
+/// <summary>The order in which one request tries the endpoints: each endpoint once per round. A leader hint may choose the next endpoint, unless that endpoint
+/// was already tried in this round. Stale hints that point at each other therefore cannot cause a loop.</summary>
 internal sealed class RoundRobin(int count, int first)
 {
     private readonly bool[] _asked = new bool[count];
     private int _next = first;
     private int _left = count;
 
-    /// <summary>Whether every endpoint was asked in this round.</summary>
+    /// <summary>Whether every endpoint was tried in this round.</summary>
     public bool IsOver => _left == 0;
 
-    /// <summary>The endpoint to ask now. The round must not be over.</summary>
+    /// <summary>Returns the next endpoint to try. The round must not be over.</summary>
     public int Take(int hinted)
     {
         int chosen = hinted >= 0 && !_asked[hinted] ? hinted : NextUnasked();

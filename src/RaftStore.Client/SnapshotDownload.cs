@@ -6,7 +6,7 @@ internal sealed class SnapshotDownload(RaftStoreClientOptions options, ClusterPi
     private const int BufferBytes = 256 << 10;
 
     /// <summary>Writes the snapshot to a stream.</summary>
-    /// <exception cref="RaftStoreException">No node sent a snapshot in time, or the download broke off and the stream holds a partial snapshot.</exception>
+    /// <exception cref="RaftStoreException">No node sent a snapshot in time, or the download failed midway and the stream holds a partial snapshot.</exception>
     public async Task<SnapshotResult> RunAsync(Stream stream, IProgress<long>? progress, CancellationToken caller)
     {
         using HttpResponseMessage message = await new StreamOpener(options, cluster, endpoints).BeginAsync(target, caller);
@@ -46,7 +46,7 @@ internal sealed class SnapshotDownload(RaftStoreClientOptions options, ClusterPi
     }
 }
 
-/// <summary>A snapshot that was received completely. Its own checksums tell whether the bytes are correct.</summary>
+/// <summary>A snapshot that was received completely. Use the snapshot's checksums to verify its contents.</summary>
 /// <param name="Revision">The revision of the store in the snapshot.</param>
 /// <param name="LengthBytes">How many bytes were written.</param>
 /// <param name="Node">The name of the node that sent the snapshot, if the response includes it.</param>

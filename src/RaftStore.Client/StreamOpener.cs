@@ -3,17 +3,17 @@ namespace RaftStore.Client;
 /// <summary>Opens a streamed response (a list, a watch or a snapshot) on the first node that sends it.</summary>
 internal sealed class StreamOpener(RaftStoreClientOptions options, ClusterPin cluster, EndpointSet endpoints)
 {
-    /// <summary>How far the backoff between rounds grows beyond <see cref="RaftStoreClientOptions.RetryDelay"/>.</summary>
+    /// <summary>The maximum backoff between rounds, as a multiple of <see cref="RaftStoreClientOptions.RetryDelay"/>.</summary>
     private const int MaxRetryDelayGrowth = 16;
 
     private readonly FailureLog _failure = new();
 
-    /// <summary>The media type to ask for; null for the route's default.</summary>
+    /// <summary>The value of the Accept header; null for the route's default.</summary>
     public string? Accept { get; init; }
 
-    /// <summary>Asks each endpoint in turn until a node begins to stream its response.</summary>
+    /// <summary>Tries each endpoint in turn until a node begins to stream its response.</summary>
     /// <returns>A response with status 200 whose body is still to be read.</returns>
-    /// <exception cref="RaftStoreException">A node returned an error that a retry would not change, or none responded in time.</exception>
+    /// <exception cref="RaftStoreException">A node returned a non-retryable error, or no node responded in time.</exception>
     public async Task<HttpResponseMessage> BeginAsync(string target, CancellationToken caller)
     {
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(caller);

@@ -30,7 +30,7 @@ public sealed class OperationResult
     /// <summary>After a deletion: how many keys it deleted.</summary>
     public long Deleted { get; init; }
 
-    /// <summary>After a get: what it found. After a put or a deletion with <c>withPrevious</c>: what was replaced or deleted.</summary>
+    /// <summary>After a get: the items found. After a put or a deletion with <c>withPrevious</c>: the replaced or deleted items.</summary>
     public IReadOnlyList<KvItem> Items { get; init; } = [];
 
     /// <summary>Whether a get with a limit left items out.</summary>

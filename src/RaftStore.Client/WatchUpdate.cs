@@ -22,7 +22,7 @@ public sealed class WatchOptions
     /// <summary>Restricts the watch to writes, or to deletions including expirations; null reports all changes.</summary>
     public KeyChangeKind? Only { get; init; }
 
-    /// <summary>Whether to report what was replaced or deleted, too.</summary>
+    /// <summary>Whether to include the replaced or deleted item in each change.</summary>
     public bool WithPrevious { get; init; }
 
     /// <summary>Whether to leave out the values.</summary>
@@ -32,7 +32,7 @@ public sealed class WatchOptions
 /// <summary>All changes of one revision that a watch reports.</summary>
 public sealed class WatchUpdate
 {
-    /// <summary>The revision.</summary>
+    /// <summary>The revision that made these changes.</summary>
     public required long Revision { get; init; }
 
     /// <summary>The revision's changes, in the order of their operations.</summary>
@@ -45,7 +45,7 @@ public sealed class KeyChange
     /// <summary>What happened.</summary>
     public required KeyChangeKind Kind { get; init; }
 
-    /// <summary>The new item. After a deletion, only its key and the revision that deleted it (<see cref="KvItem.ModRevision"/>) mean anything.</summary>
+    /// <summary>The new item. For a deletion, only the key and <see cref="KvItem.ModRevision"/> (the revision of the deletion) are meaningful.</summary>
     public required KvItem Item { get; init; }
 
     /// <summary>The replaced or deleted item; null if there was none or <see cref="WatchOptions.WithPrevious"/> is false.</summary>

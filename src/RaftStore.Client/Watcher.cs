@@ -16,7 +16,7 @@ internal sealed class Watcher(RaftStoreClientOptions options, ClusterPin cluster
 
     /// <summary>Returns changes until the caller stops.</summary>
     /// <param name="from">The first revision to report; null to begin with the next change.</param>
-    /// <exception cref="RaftStoreException">No node responded in time at the beginning, or the changes that come next are compacted (status 410).</exception>
+    /// <exception cref="RaftStoreException">The watch could not be started in time, or the next revision is compacted (status 410).</exception>
     public async IAsyncEnumerable<WatchUpdate> RunAsync(long? from, [EnumeratorCancellation] CancellationToken caller)
     {
         bool hasBegun = false;

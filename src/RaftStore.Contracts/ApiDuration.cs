@@ -5,7 +5,7 @@ namespace RaftStore.Contracts;
 /// <summary>Durations in the API and on command lines: <c>^[0-9]+(ms|s|m|h)$</c>, such as <c>500ms</c> or <c>10m</c>.</summary>
 public static class ApiDuration
 {
-    /// <summary>About 3,000 years: a duration this long still fits a <see cref="TimeSpan"/>, and can be added to any clock.</summary>
+    /// <summary>About 3,000 years: a duration this long still fits in a <see cref="TimeSpan"/>, and can be added to any timestamp without overflow.</summary>
     private const long MaxMs = 100_000_000_000_000;
 
     /// <summary>Parses a duration.</summary>

@@ -9,7 +9,7 @@ public sealed record AuthStatus(bool Enabled);
 public sealed record LoginRequest(string User = "", string Password = "");
 
 /// <summary>The body of <c>PUT /v1/auth/users/{name}</c>. Omitted fields keep their values.</summary>
-/// <param name="Password">A new password, which ends the user's logins.</param>
+/// <param name="Password">A new password. Setting it revokes the user's login tokens.</param>
 /// <param name="Roles">The names of all of the user's roles.</param>
 public sealed record PutUserRequest(string? Password = null, IReadOnlyList<string>? Roles = null);
 
@@ -24,7 +24,7 @@ public sealed record UserList(IReadOnlyList<UserInfo> Users);
 /// <summary>The body of <c>PUT /v1/auth/roles/{name}</c>. It replaces all permissions of the role; see <see cref="RoleInfo"/>.</summary>
 public sealed record PutRoleRequest(IReadOnlyList<RolePermission>? Permissions = null, IReadOnlyList<string>? Admin = null);
 
-/// <summary>A role: permissions that several users and tokens can have.</summary>
+/// <summary>A role: a named set of permissions that can be granted to users and tokens.</summary>
 public sealed record RoleInfo
 {
     /// <summary>1 to 64 letters, digits, <c>.</c>, <c>_</c> or <c>-</c>.</summary>
@@ -71,7 +71,7 @@ public sealed record NewTokenResponse(
 /// <param name="Name">The token's name; for a login token, the user's name.</param>
 /// <param name="Roles">The names of the token's roles.</param>
 /// <param name="Expires">Null if the token never expires.</param>
-/// <param name="Token">The secret. Only a client that has just created the token knows it.</param>
+/// <param name="Token">The secret; set only in the client that has just created the token.</param>
 public sealed record TokenInfo(
     string Name,
     IReadOnlyList<string> Roles,

@@ -12,7 +12,7 @@ public sealed record ClusterStatus(
     public IReadOnlyList<ClusterMember> Members { get; init; } = [];
 }
 
-/// <summary>A member and its replication state. Without a leader, the numbers that only a leader knows are null, and no member is healthy.</summary>
+/// <summary>A member and its replication state. Without a leader, the replication fields are null and no member is reported as healthy.</summary>
 /// <param name="Id">A decimal number that is never reused.</param>
 /// <param name="Role"><c>voter</c> or <c>learner</c>.</param>
 /// <param name="Peer">The HOST:PORT that other members connect to.</param>
@@ -27,7 +27,7 @@ public sealed record ClusterStatus(
 /// <param name="Snapshot">Present only while the leader sends the member a snapshot.</param>
 /// <param name="CaughtUp">Only for a learner: whether it could be promoted now.</param>
 /// <param name="PromotesItself">Only for a learner: whether the leader promotes it once it has caught up.</param>
-/// <param name="Replaces">Only for a learner: the id of the member that is removed when the learner is promoted, or null.</param>
+/// <param name="Replaces">Only for a learner: the id of the member to remove when the learner is promoted, or null.</param>
 public sealed record ClusterMember(
     string Id,
     string Name,
@@ -85,7 +85,7 @@ public sealed record TransferLeadershipRequest(string? To = null);
 public sealed record TransferLeadershipResponse([property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? Leader);
 
 /// <summary>The progress of the repair of a quarantined member.</summary>
-/// <param name="Stage"><c>waiting</c> for the leader's state, <c>receiving</c> or <c>loading</c> it, <c>lifting</c> the quarantine, or <c>done</c>.</param>
+/// <param name="Stage"><c>waiting</c>, <c>receiving</c> or <c>loading</c> (the leader's snapshot), <c>lifting</c> (the quarantine), or <c>done</c>.</param>
 /// <param name="SnapshotIndex">The last entry in the leader's snapshot; 0 before a snapshot arrives, or if the member's own state was trusted.</param>
 /// <param name="ReceivedBytes">How many bytes of the leader's snapshot the member has received.</param>
 /// <param name="LengthBytes">The size of the snapshot; 0 while unknown.</param>

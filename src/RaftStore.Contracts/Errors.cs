@@ -2,16 +2,16 @@ namespace RaftStore.Contracts;
 
 /// <summary>The body of every error, as <c>application/problem+json</c> (RFC 9457).</summary>
 /// <param name="Type">A stable name that begins with <see cref="ErrorTypes.Prefix"/>. Programs should test the type, not the title or the detail.</param>
-/// <param name="Title">A summary for people, the same for all errors of the type.</param>
+/// <param name="Title">A human-readable summary, the same for all errors of the type.</param>
 /// <param name="Status">The HTTP status code.</param>
-/// <param name="Detail">What happened and what to do, for people.</param>
+/// <param name="Detail">A human-readable explanation of what happened and what to do.</param>
 /// <param name="Leader">The leader's name, if one is known.</param>
-/// <param name="Outcome">For a write: <c>not-applied</c> if it did not happen and never will; <c>unknown</c> if it may have, or still may.</param>
+/// <param name="Outcome">For a write: <c>not-applied</c> if it was not applied and never will be; <c>unknown</c> if it may be applied, now or later.</param>
 /// <param name="Owner">For <c>lock-held</c>: the owner of the lock.</param>
 public sealed record ProblemResponse(
     string? Type = null, string? Title = null, int Status = 0, string? Detail = null, string? Leader = null, string? Outcome = null, string? Owner = null);
 
-/// <summary>The last line of a list in <c>application/x-ndjson</c> that failed after its status code was sent.</summary>
+/// <summary>The last line of an <c>application/x-ndjson</c> response, if the request failed after the status code was sent.</summary>
 public sealed record ErrorLine(ProblemResponse Error);
 
 /// <summary>The values of <see cref="ProblemResponse.Type"/> that clients act on. <c>docs/http-api.md</c> lists all error types.</summary>
@@ -26,10 +26,10 @@ public static class ErrorTypes
     /// <summary>409: the new member does not respond at its peer address. A retry may succeed.</summary>
     public const string MemberUnreachable = Prefix + "member-unreachable";
 
-    /// <summary>410: the revision is no longer kept.</summary>
+    /// <summary>410: the revision has been compacted.</summary>
     public const string Compacted = Prefix + "compacted";
 
-    /// <summary>412: the token in <c>RaftStore-Fence</c> no longer holds the lock.</summary>
+    /// <summary>412: the fencing token in <c>RaftStore-Fence</c> does not belong to the lock's current holder.</summary>
     public const string FenceFailed = Prefix + "fence-failed";
 
     /// <summary>413: the range has more keys than the setting <c>rangeKeysMax</c> allows.</summary>

@@ -1,8 +1,8 @@
 namespace RaftStore.Contracts;
 
 /// <summary>The body of <c>POST /v1/faults</c>. Omitted fields keep their values.</summary>
-/// <param name="To">Members, by name or id: affects the messages that this node sends to them.</param>
-/// <param name="From">Members, by name or id: affects the messages that this node receives from them.</param>
+/// <param name="To">The names or ids of members. The fault affects the messages that this node sends to these members.</param>
+/// <param name="From">The names or ids of members. The fault affects the messages that this node receives from these members.</param>
 /// <param name="Drop">Whether the affected messages are dropped. To end the fault, send false and no delay.</param>
 /// <param name="DelayMs">The delay of the affected messages, 0 to 60,000.</param>
 /// <param name="StallLogMs">The delay of each log write, 0 to 600,000.</param>

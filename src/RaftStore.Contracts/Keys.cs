@@ -25,7 +25,7 @@ public sealed class KvItem
     [JsonIgnore(Condition = JsonIgnoreCondition.WhenWritingDefault)]
     public long Lease { get; init; }
 
-    /// <summary>Only if the request asks for <c>utf8</c>: <c>utf8</c> if key and value are valid UTF-8, otherwise <c>base64</c>.</summary>
+    /// <summary><c>utf8</c> if key and value are valid UTF-8, otherwise <c>base64</c>. Set only if the request asked for UTF-8.</summary>
     public string? Encoding { get; init; }
 }
 
@@ -42,10 +42,10 @@ public sealed record PutKeyResponse(long Revision, long Version, KvItem? Prev = 
 public sealed record DeleteResponse(long Revision, long Deleted, KvItem? Prev = null);
 
 /// <summary>The response to <c>GET /v1/kv</c>: one page, of at most 1,000 items or 4 MiB.</summary>
-/// <param name="Revision">The revision that all pages of the list show.</param>
+/// <param name="Revision">The revision at which all pages of the list are read.</param>
 /// <param name="Count">The number of items on this page; with <c>count_only</c>, in the whole range.</param>
 /// <param name="More">True if another page follows.</param>
-/// <param name="Cursor">The parameter <c>cursor</c> for the next page.</param>
+/// <param name="Cursor">The value to pass as <c>cursor</c> to get the next page.</param>
 /// <param name="Items">The items in the requested order; absent with <c>count_only</c>.</param>
 public sealed record ListResponse(long Revision, long Count, bool More = false, string? Cursor = null, IReadOnlyList<KvItem>? Items = null);
 
@@ -66,7 +66,7 @@ public sealed record WatchEvent(string Type, KvItem Item, KvItem? Prev = null);
 public sealed record CompactRequest(long Revision);
 
 /// <summary>The body of <c>POST /v1/revision/bump</c>.</summary>
-/// <param name="Above">The last known revision of the old store, whose clients are migrating to this cluster.</param>
+/// <param name="Above">The last known revision of the store that clients are migrating from.</param>
 public sealed record BumpRevisionRequest(long Above);
 
 /// <summary>The response to a compaction or a revision bump.</summary>

@@ -11,7 +11,7 @@ public sealed record GrantLeaseRequest(string Ttl, string? Id = null);
 /// <param name="Id">A decimal number, a string in JSON.</param>
 /// <param name="Ttl">How long the lease lives after each renewal, as a duration.</param>
 /// <param name="Remaining">Only in reads: the time until the lease expires, as a duration. The value may be up to a second too high.</param>
-/// <param name="Encoding">Only if the request asks for <c>utf8</c>: <c>utf8</c> if all keys are valid UTF-8, otherwise <c>base64</c>.</param>
+/// <param name="Encoding"><c>utf8</c> if all keys are valid UTF-8, otherwise <c>base64</c>. Set only if the request asked for UTF-8.</param>
 /// <param name="Keys">With <c>keys=true</c>: the lease's keys, in byte order.</param>
 public sealed record LeaseInfo(
     [property: JsonNumberHandling(JsonNumberHandling.AllowReadingFromString | JsonNumberHandling.WriteAsString)] long Id,
@@ -26,7 +26,7 @@ public sealed record LeaseList(IReadOnlyList<LeaseInfo> Leases);
 /// <summary>The body of <c>POST /v1/locks/{name}</c>.</summary>
 /// <param name="Ttl">The time to live of the lock's lease: a duration of at least <c>1s</c>.</param>
 /// <param name="Wait">How long to wait for the lock, as a duration; <c>0s</c> does not wait.</param>
-/// <param name="Owner">The caller's name. If a caller of this name already holds the lock, the response repeats its token.</param>
+/// <param name="Owner">The caller's name. If a caller with this name already holds the lock, the existing token is returned.</param>
 public sealed record AcquireLockRequest(string Ttl = "10s", string Wait = "30s", string? Owner = null);
 
 /// <summary>A lock that is held.</summary>

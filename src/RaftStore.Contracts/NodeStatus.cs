@@ -12,7 +12,7 @@ namespace RaftStore.Contracts;
 /// <param name="SnapshotIndex">The last entry in the newest snapshot; 0 if there is none.</param>
 /// <param name="Revision">The store's revision on this node. The fields from here to <c>quota</c> are absent while a snapshot is loading.</param>
 /// <param name="CompactedRevision">The oldest revision that can still be read.</param>
-/// <param name="RulesVersion">The version of the rules by which the cluster applies commands.</param>
+/// <param name="RulesVersion">The version of the rules that the cluster uses to apply commands.</param>
 /// <param name="MaxRulesVersion">The newest rules version that this node supports.</param>
 /// <param name="Keys">The number of keys; needs the permission <c>metrics</c>.</param>
 /// <param name="Bytes">The size of all keys and values; needs the permission <c>metrics</c>.</param>
@@ -23,7 +23,7 @@ namespace RaftStore.Contracts;
 /// <param name="Loading">Present only while the node loads a snapshot.</param>
 /// <param name="Divergence">Present only while the node is quarantined.</param>
 /// <param name="Repair">Present only while a quarantined node is being repaired.</param>
-/// <param name="StateHash">The hash at the last applied index divisible by 1,000, or at the index in parameter <c>at</c>; null if none yet.</param>
+/// <param name="StateHash">The hash at the index given by <c>at</c>, or else at the last applied multiple of 1,000; null if none yet.</param>
 /// <param name="Detail">What the starting node is doing or waiting for; absent once it has started.</param>
 public sealed record NodeStatus(
     string? Id = null, string? Name = null, string? ClusterId = null, string? Phase = null, string? Role = null, long Term = 0,
@@ -37,12 +37,12 @@ public sealed record NodeStatus(
     [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] NodeStateHash? StateHash = null,
     string? Detail = null);
 
-/// <summary>The fields of <see cref="NodeStatus"/> that a node has while it reads its data, or waits for the bootstrap.</summary>
+/// <summary>The subset of <see cref="NodeStatus"/> that is available while a node reads its data or waits for the bootstrap.</summary>
 public sealed record StartupStatus(string Name, string Phase, string Detail, long UptimeMs, string Version);
 
 /// <summary>How full the store is on a node.</summary>
 /// <param name="UsedBytes">The bytes that count towards the quota; needs the permission <c>metrics</c>.</param>
-/// <param name="HistoryBytes">The used bytes that hold history, which is compacted when puts need the space; needs the permission <c>metrics</c>.</param>
+/// <param name="HistoryBytes">The bytes used by history, which is compacted when puts need the space; needs the permission <c>metrics</c>.</param>
 /// <param name="LimitBytes">The cluster's quota or the node's own, whichever is lower.</param>
 /// <param name="Alarm">True if puts are refused, or soon will be.</param>
 /// <param name="ReadOnly">True if the cluster refuses every put.</param>

@@ -3,7 +3,7 @@ using System.Text.Json.Serialization;
 
 namespace RaftStore.Contracts;
 
-/// <summary>The body of <c>POST /v1/txn</c>. It may have 128 operations in each branch, and 512 comparisons and operations in all.</summary>
+/// <summary>The body of <c>POST /v1/txn</c>. The limits are 128 operations per branch, and 512 comparisons and operations in total.</summary>
 /// <param name="Compare">Conditions on the state before the transaction.</param>
 /// <param name="Success">The operations to run if all conditions hold.</param>
 /// <param name="Failure">The operations to run otherwise.</param>
@@ -40,7 +40,7 @@ public abstract record KeySelector
 /// <param name="Value">A string for <c>value</c> and <c>lease</c>, true or false for <c>exists</c>, otherwise a number.</param>
 public sealed record TransactionCompare(string Target, string Op, JsonElement Value) : KeySelector;
 
-/// <summary>One operation of a transaction. It has exactly one of its fields.</summary>
+/// <summary>One operation of a transaction. Exactly one field is set.</summary>
 public sealed record TransactionOperation(PutOperation? Put = null, DeleteOperation? Delete = null, GetOperation? Get = null, TransactionRequest? Txn = null);
 
 /// <summary>Writes one key.</summary>
@@ -49,15 +49,15 @@ public sealed record TransactionOperation(PutOperation? Put = null, DeleteOperat
 /// <param name="Lease">The id of the key's lease. Cannot be combined with <paramref name="Ttl"/>.</param>
 public sealed record PutOperation(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value, bool Prev = false, string? Ttl = null, string? Lease = null);
 
-/// <summary>Deletes the selected keys. A range needs a bound that is not empty.</summary>
+/// <summary>Deletes the selected keys. A range must have at least one non-empty bound.</summary>
 /// <param name="Prev">True to return the deleted items.</param>
 public sealed record DeleteOperation(bool Prev = false) : KeySelector;
 
 /// <summary>Reads the selected keys, including the changes made by earlier operations of the transaction.</summary>
-/// <param name="Limit">The most items to return, at least 1; absent for all.</param>
+/// <param name="Limit">The maximum number of items to return, at least 1; absent for no limit.</param>
 public sealed record GetOperation(int? Limit = null) : KeySelector;
 
-/// <summary>The part of a <see cref="TransactionResponse"/> that can be read whatever the encoding of its items.</summary>
+/// <summary>The part of a <see cref="TransactionResponse"/> that does not depend on the encoding of the items.</summary>
 /// <param name="Succeeded">True if all conditions held.</param>
 public record TransactionSummary(bool Succeeded);
 
@@ -73,7 +73,7 @@ public sealed record TransactionResponse(bool Succeeded, long Revision, IReadOnl
 /// <param name="Saw">The item that the condition was tested against; null if the key does not exist.</param>
 public sealed record FailedCompare(int Compare, KvItem? Saw = null);
 
-/// <summary>The result of one operation, in the field with the operation's name.</summary>
+/// <summary>The result of one operation. Only the field named after the operation is set.</summary>
 public sealed record OperationResponse(
     PutOperationResponse? Put = null, DeleteOperationResponse? Delete = null, GetOperationResponse? Get = null, TransactionResponse? Txn = null);
 
@@ -83,5 +83,5 @@ public sealed record PutOperationResponse(long Version, KvItem? Prev = null);
 /// <summary>The number of deleted keys and, if requested, their items.</summary>
 public sealed record DeleteOperationResponse(long Deleted, IReadOnlyList<KvItem>? Prev = null);
 
-/// <summary>The items that a get found, and whether its limit left any out.</summary>
+/// <summary>The items that a get operation found, and whether the limit truncated the result.</summary>
 public sealed record GetOperationResponse(IReadOnlyList<KvItem> Items, bool More = false);

@@ -33,7 +33,7 @@ public sealed record UserAddOptions
     [ProtoMember(1)] public bool NoPassword { get; init; }
 }
 
-/// <summary>Stands for several of etcd's requests with compatible fields. Each names a user or a role.</summary>
+/// <summary>Represents several etcd requests that have compatible fields. Each request names a user or a role.</summary>
 [ProtoContract]
 public sealed record AuthNameRequest
 {
@@ -67,7 +67,7 @@ public sealed record UserRevokeRoleRequest
     [ProtoMember(2)] public string? Role { get; init; }
 }
 
-/// <summary>Stands for three of etcd's requests: RoleGet, RoleDelete and RoleRevokePermission.</summary>
+/// <summary>Represents three etcd requests: RoleGet, RoleDelete and RoleRevokePermission.</summary>
 [ProtoContract]
 public sealed record AuthRoleRequest
 {
@@ -94,7 +94,7 @@ public sealed record Permission
     [ProtoMember(2)] public ReadOnlyMemory<byte> Key { get; init; }
     [ProtoMember(3)] public ReadOnlyMemory<byte> RangeEnd { get; init; }
 
-    /// <summary>Called by the serializer: to etcd's Go client, an empty end is not the same as a missing one.</summary>
+    /// <summary>Called by the serializer. etcd's Go client distinguishes an empty range end from a missing one.</summary>
     public bool ShouldSerializeRangeEnd() => !RangeEnd.IsEmpty;
 }
 

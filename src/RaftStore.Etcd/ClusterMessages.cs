@@ -30,7 +30,7 @@ public sealed record MemberAddResponse
     [ProtoMember(3)] public List<Member>? Members { get; init; }
 }
 
-/// <summary>Names a member, to remove or to promote it.</summary>
+/// <summary>Identifies the member to remove or promote.</summary>
 [ProtoContract]
 public sealed record MemberIdRequest
 {

@@ -9,8 +9,8 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace RaftStore.Etcd;
 
-/// <summary>Reads and writes etcd's messages by protobuf's JSON mapping (protobuf.dev/programming-guides/json). It writes the names of <c>rpc.proto</c>, bytes
-/// in base64 and 64-bit numbers as strings, and leaves out default values.</summary>
+/// <summary>Reads and writes etcd's messages using protobuf's JSON mapping (protobuf.dev/programming-guides/json). The output uses the field names in
+/// <c>rpc.proto</c>, base64 for bytes, and strings for 64-bit numbers. Default values are omitted.</summary>
 internal static class EtcdJson
 {
     /// <summary>Enough for 128 nested transactions.</summary>
@@ -24,7 +24,7 @@ internal static class EtcdJson
         TypeInfoResolver = EtcdJsonContext.Default.WithAddedModifier(LeaveOutDefaults),
     };
 
-    /// <summary>Reads one message after another. Names may be like <c>range_end</c> or <c>rangeEnd</c>. Unknown fields and null are ignored.</summary>
+    /// <summary>Reads consecutive messages. Both <c>range_end</c> and <c>rangeEnd</c> are accepted. Unknown fields and nulls are ignored.</summary>
     /// <param name="json">UTF-8.</param>
     /// <param name="maxCount">Input after this many messages is ignored.</param>
     /// <exception cref="JsonException">A message is malformed.</exception>
@@ -62,7 +62,7 @@ internal static class EtcdJson
 
     private static JsonTypeInfo<T> TypeOf<T>() => (JsonTypeInfo<T>)Options.GetTypeInfo(typeof(T));
 
-    /// <summary>Copies JSON, renaming fields as in <c>rpc.proto</c> and omitting ignored fields. The serializer accepts only one name per field.</summary>
+    /// <summary>Copies JSON with the field names of <c>rpc.proto</c>, because the serializer accepts only one name per field. Drops ignored fields.</summary>
     private static void Normalize(JsonElement value, JsonTypeInfo type, Utf8JsonWriter target)
     {
         if (value.ValueKind == JsonValueKind.Object && type.Kind == JsonTypeInfoKind.Object)

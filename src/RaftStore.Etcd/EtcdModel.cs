@@ -8,7 +8,7 @@ using ProtoBuf.Meta;
 
 namespace RaftStore.Etcd;
 
-/// <summary>Serializers for the messages of etcd's API, made at compile time.</summary>
+/// <summary>Serializers for the messages of etcd's API, generated at compile time.</summary>
 [ProtoModel]
 [ProtoSerializable(typeof(RangeRequest))]
 [ProtoSerializable(typeof(RangeResponse))]
@@ -97,7 +97,7 @@ internal static class EtcdMarshaller<T>
     {
         if (message is WatchResponse { EncodedEvents: { } events })
         {
-            // If gRPC knows the message's length, it writes straight to the connection.
+            // Setting the length first lets gRPC write straight to the connection.
             byte[] head = Encode(message, new ArrayBufferWriter<byte>());
             context.SetPayloadLength(head.Length + events.Sum(encoded => encoded.Length));
             IBufferWriter<byte> target = context.GetBufferWriter();

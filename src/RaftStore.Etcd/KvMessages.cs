@@ -15,7 +15,7 @@ public sealed record ResponseHeader
     [ProtoMember(4)] public ulong RaftTerm { get; init; }
 }
 
-/// <summary>A key with one of its versions.</summary>
+/// <summary>One version of a key.</summary>
 [ProtoContract]
 public sealed record KeyValue
 {
@@ -65,7 +65,7 @@ public sealed record RangeRequest
     [ProtoMember(12)] public long MinCreateRevision { get; init; }
     [ProtoMember(13)] public long MaxCreateRevision { get; init; }
 
-    /// <summary>Called by the serializer: etcd takes an empty end for "no end", and a missing one for "only this key".</summary>
+    /// <summary>Called by the serializer. In etcd, an empty range end means "no upper bound", and a missing range end means "only this key".</summary>
     public bool ShouldSerializeRangeEnd() => !RangeEnd.IsEmpty;
 }
 
@@ -103,7 +103,7 @@ public sealed record DeleteRangeRequest
     [ProtoMember(2)] public ReadOnlyMemory<byte> RangeEnd { get; init; }
     [ProtoMember(3)] public bool PrevKv { get; init; }
 
-    /// <summary>Called by the serializer: etcd takes an empty end for "no end", and a missing one for "only this key".</summary>
+    /// <summary>Called by the serializer. In etcd, an empty range end means "no upper bound", and a missing range end means "only this key".</summary>
     public bool ShouldSerializeRangeEnd() => !RangeEnd.IsEmpty;
 }
 

@@ -49,7 +49,7 @@ public sealed record CampaignResponse
     [ProtoMember(2)] public LeaderKey? Leader { get; init; }
 }
 
-/// <summary>Names an election, to read or to observe its leader.</summary>
+/// <summary>Identifies the election whose leader is read or observed.</summary>
 [ProtoContract]
 public sealed record LeaderRequest
 {

@@ -5,11 +5,11 @@ namespace RaftStore.Etcd;
 
 // From etcd's rpc.proto. etcd's clients depend on every field number and every name.
 
-/// <summary>Stands for every request whose fields are all ignored.</summary>
+/// <summary>Represents every request whose fields are all ignored.</summary>
 [ProtoContract]
 public sealed record EmptyRequest;
 
-/// <summary>Stands for every response that has only a header.</summary>
+/// <summary>Represents every response that has only a header.</summary>
 [ProtoContract]
 public sealed record HeaderResponse
 {

@@ -38,7 +38,7 @@ public sealed record Compare
     [ProtoMember(8)] public long Lease { get; init; }
     [ProtoMember(64)] public ReadOnlyMemory<byte> RangeEnd { get; init; }
 
-    /// <summary>Called by the serializer: etcd takes an empty end for "no end", and a missing one for "only this key".</summary>
+    /// <summary>Called by the serializer. In etcd, an empty range end means "no upper bound", and a missing range end means "only this key".</summary>
     public bool ShouldSerializeRangeEnd() => !RangeEnd.IsEmpty;
 
     // The operands are a protobuf oneof. If several are sent, etcd keeps only the last.

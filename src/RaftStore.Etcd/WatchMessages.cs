@@ -50,7 +50,7 @@ public sealed record WatchCreateRequest
     [ProtoMember(7)] public long WatchId { get; init; }
     [ProtoMember(8)] public bool Fragment { get; init; }
 
-    /// <summary>Called by the serializer: etcd takes an empty end for "no end", and a missing one for "only this key".</summary>
+    /// <summary>Called by the serializer. In etcd, an empty range end means "no upper bound", and a missing range end means "only this key".</summary>
     public bool ShouldSerializeRangeEnd() => !RangeEnd.IsEmpty;
 }
 
@@ -75,6 +75,6 @@ public sealed record WatchResponse
     [ProtoMember(7)] public bool Fragment { get; init; }
     [ProtoMember(11)] public List<Event>? Events { get; init; }
 
-    /// <summary>A server's alternative to <see cref="Events"/>: each event encoded as its own response. Protobuf merges concatenated messages.</summary>
+    /// <summary>Replaces <see cref="Events"/> on the server. Each event is encoded as a separate response; protobuf merges concatenated messages.</summary>
     internal List<byte[]>? EncodedEvents { get; init; }
 }

@@ -12,11 +12,11 @@ public static class HardLimits
     /// <summary>The largest value that the cluster settings can allow, in bytes.</summary>
     public const int MaxValueBytes = 16 << 20;
 
-    /// <summary>The most keys of one range delete, transaction or lease before rules version 3.</summary>
+    /// <summary>Maximum number of keys in one range delete, transaction or lease before rules version 3.</summary>
     public const int MaxRangeKeys = 10_000;
 
-    /// <summary>Maximum encoded bytes of the items in one result. One item of the largest size fits. A result that another node waits for must fit into one
-    /// frame, together with the results of <see cref="MaxPlainOperations"/> operations.</summary>
+    /// <summary>Maximum encoded bytes of the items in one result. The limit is large enough for one item of the maximum size. It is small enough that a
+    /// forwarded result fits in one frame, even with the results of <see cref="MaxPlainOperations"/> operations.</summary>
     public const int MaxResultBytes = MaxValueBytes + (16 << 10);
 
     /// <summary>Maximum number of comparisons and operations in a plain transaction, over all branches.</summary>

@@ -3,7 +3,7 @@ using System.IO.Hashing;
 
 namespace RaftStore.Kv;
 
-/// <summary>XxHash128, the same on every machine. It detects states that differ by accident, but not deliberate collisions.</summary>
+/// <summary>XxHash128, which gives the same result on every machine. It detects accidental divergence, but does not resist deliberate collisions.</summary>
 internal static class Hash128
 {
     internal static UInt128 Of(ReadOnlySpan<byte> bytes) => XxHash128.HashToUInt128(bytes);

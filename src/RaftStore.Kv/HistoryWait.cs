@@ -9,6 +9,6 @@ public enum HistoryWait
     /// <summary>Time must pass: the oldest revision may be dropped once it is old enough.</summary>
     Time,
 
-    /// <summary>Entries must be applied: some history can be dropped, and every entry, even an empty one, drops a part of it.</summary>
+    /// <summary>More entries must be applied. Some history is ready to be dropped, and each entry drops part of it, even an empty entry.</summary>
     Entries,
 }

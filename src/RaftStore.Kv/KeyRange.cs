@@ -3,14 +3,14 @@ namespace RaftStore.Kv;
 /// <summary>A range of keys in byte order.</summary>
 /// <param name="Start">Inclusive; empty to start with the first key.</param>
 /// <param name="End">Exclusive; null for no end. An empty end differs from null: it makes the range empty.</param>
-/// <remarks>Prefer <see cref="From"/> and <see cref="Between"/>. The conditional operator turns a null in one branch into an empty memory if the other branch
-/// is a memory or an array. That would turn a range without an end into an empty one.</remarks>
+/// <remarks>Prefer <see cref="From"/> and <see cref="Between"/>. In <c>c ? end : null</c>, C# converts the null to an empty memory if <c>end</c> is a memory or
+/// an array. An unbounded range would then become an empty range.</remarks>
 public readonly record struct KeyRange(ReadOnlyMemory<byte> Start, ReadOnlyMemory<byte>? End)
 {
     /// <summary>Every key from <paramref name="start"/> onwards.</summary>
     public static KeyRange From(ReadOnlyMemory<byte> start) => new(start, null);
 
-    /// <summary>Every key from <paramref name="start"/> onwards that is below <paramref name="end"/>; none if the end is not above the start.</summary>
+    /// <summary>The keys from <paramref name="start"/> (inclusive) to <paramref name="end"/> (exclusive). Empty unless the end is above the start.</summary>
     public static KeyRange Between(ReadOnlyMemory<byte> start, ReadOnlyMemory<byte> end) => new(start, end);
 
     /// <summary>One key.</summary>
@@ -25,8 +25,8 @@ public readonly record struct KeyRange(ReadOnlyMemory<byte> Start, ReadOnlyMemor
     /// <summary>Every key that begins with <paramref name="prefix"/>.</summary>
     public static KeyRange Prefix(ReadOnlyMemory<byte> prefix)
     {
-        // The first key after the prefix is the prefix with its last byte raised by one. A byte 0xFF cannot be raised, so it is dropped and the byte before
-        // it is raised. A prefix of nothing but 0xFF extends to the end of all keys.
+        // The range ends at the prefix with its last byte incremented. Trailing 0xFF bytes cannot be incremented, so they are removed first. If all bytes are
+        // 0xFF, the range has no end.
         int kept = prefix.Length;
         while (kept > 0 && prefix.Span[kept - 1] == byte.MaxValue)
         {

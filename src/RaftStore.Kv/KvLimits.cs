@@ -5,11 +5,11 @@ namespace RaftStore.Kv;
 /// names and ranges.</summary>
 public sealed record KvLimits
 {
-    /// <summary>What a version counts towards the quota besides its key and value, in bytes. About half covers its stamp and its slots in the index and the
-    /// history. The rest reserves space for its future tombstone, so that a full store has the memory to delete everything.</summary>
+    /// <summary>The bytes charged to the quota for each version, in addition to its key and value. About half covers the version's stamp and its slots in the
+    /// index and history. The rest reserves space for a tombstone, so that a full store has enough memory to delete everything.</summary>
     public const int VersionOverheadBytes = 80;
 
-    /// <summary>What a tombstone counts towards the quota, in bytes.</summary>
+    /// <summary>The bytes charged to the quota for each tombstone.</summary>
     public const int TombstoneBytes = 48;
 
     /// <summary>The value of a limit that is not set. Allowed since rules version 3.</summary>
@@ -24,7 +24,7 @@ public sealed record KvLimits
     /// <summary>The operator's quota in bytes, or <see cref="None"/>.</summary>
     public long QuotaBytes { get; init; } = 8L << 30;
 
-    /// <summary>The quota that the voter with the least memory can hold, in bytes; <see cref="None"/> until a leader has set it.</summary>
+    /// <summary>The largest quota that fits in every voter's memory, in bytes; <see cref="None"/> until a leader has set it.</summary>
     public long MemoryQuotaBytes { get; init; } = None;
 
     /// <summary>The active quota: the lower of the operator's quota and the memory quota, or 8 GiB while neither is set.</summary>
@@ -45,17 +45,17 @@ public sealed record KvLimits
     /// <summary>The share of the quota that history may take, in percent.</summary>
     public int HistoryPercent { get; init; } = 25;
 
-    /// <summary>Maximum bytes for versions that are no longer live. Above this, the oldest history is dropped. It is <see cref="HistoryPercent"/> of the
-    /// quota, rounded down.</summary>
+    /// <summary>Maximum bytes for versions that are no longer live: <see cref="HistoryPercent"/> of the quota, rounded down. Above this limit, the oldest
+    /// history is dropped.</summary>
     public long MaxHistoryBytes => (EffectiveQuotaBytes / 100 * HistoryPercent) + (EffectiveQuotaBytes % 100 * HistoryPercent / 100);
 
-    /// <summary>How many of the newest revisions are kept regardless of their age; before rules version 3, also regardless of their size.</summary>
+    /// <summary>The number of recent revisions that are kept regardless of age. Before rules version 3, they are also kept regardless of size.</summary>
     public long MinHistoryRevisions { get; init; } = 1000;
 
     /// <summary>True to refuse every put, as if the quota were reached. Deletes still work.</summary>
     public bool IsReadOnly { get; init; }
 
-    /// <summary>The most leases per user or token; all anonymous clients share one such limit. 0 means unlimited.</summary>
+    /// <summary>Maximum number of leases per user or token; 0 for unlimited. All anonymous clients count as one user.</summary>
     public int MaxClientLeases { get; init; }
 
     /// <summary>True if these are valid limits for a store.</summary>
@@ -69,7 +69,7 @@ public sealed record KvLimits
         && MinHistoryRevisions >= 0
         && MaxClientLeases >= 0;
 
-    /// <summary>The limits after an upgrade to this version from the previous one. Limits still at their default get the new version's default.</summary>
+    /// <summary>Returns the limits after an upgrade from the previous rules version. Limits still at their default get the new version's default.</summary>
     internal KvLimits Upgrade(RulesVersion version) => version switch
     {
         RulesVersion.V3 => this with

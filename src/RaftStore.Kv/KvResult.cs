@@ -26,11 +26,11 @@ public enum KvStatus : byte
     /// <summary>The store has not reached the revision to read or to compact yet; nothing changed.</summary>
     FutureRevision = 6,
 
-    /// <summary>For a transaction: a comparison did not hold, so its other branch was executed. <see cref="KvResult.Deleted"/> is the comparison's number,
-    /// counted from 0, and <see cref="KvResult.Previous"/> the item that it saw.</summary>
+    /// <summary>For a transaction: a comparison did not hold, so the failure branch was executed. <see cref="KvResult.Deleted"/> is the comparison's zero-based
+    /// index, and <see cref="KvResult.Previous"/> is the item that was compared.</summary>
     ComparisonFailed = 7,
 
-    /// <summary>There is no such lease, or it was made for a different key; nothing changed.</summary>
+    /// <summary>There is no such lease, or it is another key's single-key lease; nothing changed.</summary>
     LeaseNotFound = 8,
 
     /// <summary>The lease already exists; nothing changed.</summary>
@@ -42,7 +42,7 @@ public enum KvStatus : byte
     /// <summary>Another owner holds the lock; nothing changed. <see cref="KvResult.Previous"/> describes the holder: its value is the owner.</summary>
     LockHeld = 11,
 
-    /// <summary>The token is not that of the lock's holder; nothing changed. <see cref="KvResult.Previous"/> describes the holder, if there is one.</summary>
+    /// <summary>The fencing token does not match the lock's holder; nothing changed. <see cref="KvResult.Previous"/> describes the holder, if any.</summary>
     FenceFailed = 12,
 
     /// <summary>A different command has already used this idempotency key; nothing changed.</summary>
@@ -51,14 +51,14 @@ public enum KvStatus : byte
     /// <summary>Too many idempotency keys are remembered; nothing changed.</summary>
     TooManyKeys = 14,
 
-    /// <summary>The idempotency key's session has ended, or the key is settled, so the store cannot tell whether this is a retry; nothing changed.</summary>
+    /// <summary>The idempotency key is settled or its session has ended, so the store cannot tell whether this is a retry; nothing changed.</summary>
     SessionExpired = 15,
 
     /// <summary>The put asked to keep the key's value or lease, but the key does not exist; nothing changed.</summary>
     KeyNotFound = 16,
 
-    /// <summary>The command was executed, but its result was too long to remember or to forward. <see cref="KvResult.Version"/> is 1 if it was a transaction
-    /// whose comparison failed.</summary>
+    /// <summary>The command was executed, but its result was too long to remember or to forward. <see cref="KvResult.Version"/> is 1 if the command was a
+    /// transaction and a comparison failed.</summary>
     ResultForgotten = 17,
 
     /// <summary>The caller lacks a permission; nothing changed, and nothing was looked up.</summary>
@@ -81,7 +81,7 @@ public readonly record struct LeaseGrant(long Id, long TtlMs);
 /// <param name="Revision">The store's revision after the command.</param>
 /// <param name="Version">For a put: the key's new version.</param>
 /// <param name="Deleted">For a delete: how many keys it removed.</param>
-/// <param name="Previous">The item that the key held before, if there was one and the command asked for it or its condition failed.</param>
+/// <param name="Previous">The key's previous item, if any. Set only if the command requested it or the condition failed.</param>
 /// <remarks>
 /// Encoded, little-endian:
 /// <code>
@@ -108,13 +108,13 @@ public readonly record struct LeaseGrant(long Id, long TtlMs);
 /// </remarks>
 public readonly record struct KvResult(KvStatus Status, long Revision, long Version, long Deleted, KvItem? Previous)
 {
-    /// <summary>The longest encoded result, in bytes: its items, and a header for each operation. A longer one is not forwarded.</summary>
+    /// <summary>The longest encoded result, in bytes: its items, and a header for each operation. Longer results are not forwarded.</summary>
     public const int MaxBytes = HardLimits.MaxResultBytes + ((HardLimits.MaxPlainOperations + 1) * HeaderBytes);
 
     /// <summary>The maximum nesting depth of parts: 128 transactions, a read in the innermost transaction, and that read's items.</summary>
     internal const int MaxDepth = 130;
 
-    /// <summary>Bytes that a result with an item takes in addition to the key and the value.</summary>
+    /// <summary>The size of a result with one item, excluding the key and the value, in bytes.</summary>
     internal const int ItemBytes = HeaderBytes + ItemHeaderBytes;
 
     /// <summary>Bytes of a result without an item, a lease or parts.</summary>
@@ -131,8 +131,8 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
     /// <summary>The result of each operation of a command, in order; empty if the command is a single operation.</summary>
     public IReadOnlyList<KvResult> Parts { get => field ?? []; init; }
 
-    /// <summary>For a range that was too large or too old to read while applying: the query that gives its items, through
-    /// <see cref="Reads.KvReader.Read(RangeQuery)"/> on any node that has applied the entry. There are no <see cref="Parts"/> then.</summary>
+    /// <summary>Set instead of <see cref="Parts"/> if a range was too large or too old to read while the entry was applied. To get the items, pass this query
+    /// to <see cref="Reads.KvReader.Read(RangeQuery)"/> on any node that has applied the entry.</summary>
     public RangeQuery? Deferred { get => _deferred?.Value; init => _deferred = value is { } query ? new StrongBox<RangeQuery>(query) : null; }
 
     /// <summary>True if this result or one of its parts has a <see cref="Deferred"/>.</summary>

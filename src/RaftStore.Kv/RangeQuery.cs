@@ -6,7 +6,7 @@ public enum ItemOrder : byte
     /// <summary>By key, in byte order.</summary>
     Key = 0,
 
-    /// <summary>By version: how often the key was written.</summary>
+    /// <summary>By version, which is the number of writes to the key.</summary>
     Version = 1,
 
     /// <summary>By the revision that created the key.</summary>
@@ -35,7 +35,7 @@ public readonly record struct RangeQuery(KeyRange Range)
     /// <summary>The revision to read; 0 for the latest.</summary>
     public long Revision { get; init; }
 
-    /// <summary>In a <see cref="KvResult.Deferred"/>: the read sees the revision's changes up to this ordinal, or none if -1. Otherwise null.</summary>
+    /// <summary>Null unless this is a <see cref="KvResult.Deferred"/> read. Such a read sees the revision's changes up to this ordinal; -1 for none.</summary>
     internal int? LastOrdinal { get; init; }
 
     /// <summary>Maximum number of items; 0 for all.</summary>
@@ -53,10 +53,10 @@ public readonly record struct RangeQuery(KeyRange Range)
     /// <summary>True to reverse the order.</summary>
     public bool IsDescending { get; init; }
 
-    /// <summary>Only items that were created at these revisions.</summary>
+    /// <summary>Selects only items whose create revision is within these bounds.</summary>
     public RevisionLimits Created { get; init; }
 
-    /// <summary>Only items whose last change was at these revisions.</summary>
+    /// <summary>Selects only items whose mod revision is within these bounds.</summary>
     public RevisionLimits Modified { get; init; }
 
     /// <summary>True if the query reads the current keys in ascending order without filters, so that a scan can stop at the limit.</summary>

@@ -1,6 +1,6 @@
 namespace RaftStore.Kv;
 
-/// <summary>A union of key ranges. The set may contain a range that spans several of the ranges that it was built from.</summary>
+/// <summary>A union of key ranges. Overlapping and adjacent ranges are merged, so a lookup may span several of the original ranges.</summary>
 internal sealed class RangeSet
 {
     /// <summary>The ranges in order. They neither overlap nor touch.</summary>

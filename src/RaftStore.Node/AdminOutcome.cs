@@ -33,7 +33,7 @@ public enum AdminResult
     /// <summary>The learner is too far behind, or does not respond.</summary>
     NotCaughtUp = 9,
 
-    /// <summary>Too few of the remaining voters respond, or only one of two voters would remain.</summary>
+    /// <summary>Too few of the remaining voters are reachable, or the cluster would shrink from two voters to one.</summary>
     WouldLoseQuorum = 10,
 
     /// <summary>No voter would remain.</summary>
@@ -57,7 +57,7 @@ public enum AdminResult
     /// <summary>The repair is in progress; <see cref="AdminOutcome.Repair"/> has the progress.</summary>
     Repairing = 17,
 
-    /// <summary>The member's state cannot be trusted, because it differs from the state of a majority.</summary>
+    /// <summary>The member's state cannot be trusted, because it differs from the majority's state.</summary>
     MajorityDiffers = 18,
 
     /// <summary>The cluster has had no leader for so long that the caller should try another node. Nothing was changed. This value is never sent on the

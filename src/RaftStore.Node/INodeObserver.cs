@@ -6,7 +6,7 @@ public interface INodeObserver
     /// <summary>Called after each write to the log, with its duration including the sync.</summary>
     void LogSynced(TimeSpan duration);
 
-    /// <summary>Called on the leader once for each group of writes that it proposed together, with the time from the proposal to the commit.</summary>
+    /// <summary>Called on the leader once for each group of writes proposed together, with the time from proposal to commit.</summary>
     void Committed(TimeSpan duration);
 
     /// <summary>Called whenever applied entries become visible to readers, with the time spent applying them.</summary>

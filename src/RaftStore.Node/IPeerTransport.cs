@@ -13,21 +13,21 @@ public enum PeerChannel
     Snapshot = 2,
 }
 
-/// <summary>The network, which a simulation replaces. It carries encoded frames without looking inside. Frames may be lost, and may arrive out of order after a
-/// reconnect, but never change.</summary>
+/// <summary>The network between members; simulations replace it. The transport treats frames as opaque. Frames may be lost, or reordered after a reconnect, but
+/// are never modified.</summary>
 public interface IPeerTransport
 {
     /// <summary>Queues a frame. Never blocks. Event loop only.</summary>
     /// <returns>False if the frame was dropped, because there is no connection or its queue is full.</returns>
     bool Send(NodeId to, PeerChannel channel, PeerFrame frame);
 
-    /// <summary>Tells the transport that the configuration has changed, so that it connects to the new members. Members that left stay connected for a while,
-    /// so that they can hear of their removal. Never blocks. Event loop only.</summary>
+    /// <summary>Tells the transport that the configuration has changed, so that it connects to the new members. Removed members stay connected for a while, so
+    /// that they can learn of their removal. Never blocks. Event loop only.</summary>
     void Follow(Configuration configuration);
 }
 
 /// <summary>One frame: an encoded head, followed by sealed batches that are sent without being copied.</summary>
-/// <param name="Head">The start of the frame, with its length and checksum. The checksum covers only the head, because each batch has its own.</param>
+/// <param name="Head">The start of the frame, with its length and checksum. The checksum covers only the head; each batch has its own checksum.</param>
 /// <param name="Batches">What follows the head; usually empty.</param>
 public readonly record struct PeerFrame(ReadOnlyMemory<byte> Head, System.Collections.Immutable.ImmutableArray<EntryBatch> Batches)
 {

@@ -15,12 +15,12 @@ namespace RaftStore.Node;
 /// <param name="FramesRefused">Frames that were malformed or not from a member.</param>
 /// <param name="AppendsDropped">AppendEntries refused because this node's disk was full or too many entries were waiting to be applied.</param>
 /// <param name="Campaigns">Elections that this node started.</param>
-/// <param name="LeaderChanges">How often the known leader changed, or was lost.</param>
+/// <param name="LeaderChanges">How many times the known leader changed or was lost.</param>
 /// <param name="SnapshotsTaken">Snapshots written.</param>
 /// <param name="SnapshotsFailed">Snapshots abandoned because the disk was full.</param>
 /// <param name="SnapshotsSent">Snapshots that were sent and installed by a follower.</param>
 /// <param name="SnapshotsInstalled">Snapshots received and installed.</param>
-/// <param name="SnapshotsRefused">Snapshots received damaged and dropped.</param>
+/// <param name="SnapshotsRefused">Received snapshots that were dropped because they were damaged.</param>
 /// <param name="Waiters">Callers that are waiting now.</param>
 public readonly record struct NodeCounters(
     long Proposals,

@@ -24,9 +24,9 @@ public sealed record NodeOptions
     /// <summary>A snapshot is taken once the log is longer than both this many bytes and the last snapshot.</summary>
     public long SnapshotLogBytes { get; init; } = 256L << 20;
 
-    /// <summary>A snapshot is also taken once the <see cref="KvStore.Steps"/> needed to replay the log exceed both this limit and half the number of versions.
-    /// A step takes a few times as long as loading a version, and one short entry may take millions of steps. During a burst of writes the limit is four times
-    /// as high.</summary>
+    /// <summary>A snapshot is also taken once replaying the log would take more <see cref="KvStore.Steps"/> than both this limit and half the number of
+    /// versions. A step takes a few times as long as loading a version, and one short entry may take millions of steps. During a burst of writes the limit is
+    /// four times as high.</summary>
     public long SnapshotSteps { get; init; } = 400_000;
 
     /// <summary>The largest quota that this node has memory for, in bytes; 0 if this node does not influence the cluster's quota.</summary>
@@ -35,15 +35,15 @@ public sealed record NodeOptions
     /// <summary>The store's memory limit in bytes. Above it, applying waits until dropped versions are reclaimed.</summary>
     public long MaxStoreBytes { get; init; } = long.MaxValue;
 
-    /// <summary>The size of a snapshot chunk on the wire, in bytes. The leader allocates a buffer for every chunk, so chunks must stay off the large-object
-    /// heap, which only a full collection frees.</summary>
+    /// <summary>The size of a snapshot chunk on the wire, in bytes. The leader allocates a buffer for every chunk. Keep chunks small enough to avoid the large
+    /// object heap, which only a full collection frees.</summary>
     public int SnapshotChunkBytes { get; init; } = 64 << 10;
 
     /// <summary>The maximum snapshot bytes to read or write per second. The throttle leaves disk and CPU capacity for client writes.</summary>
     public long SnapshotBytesPerSecond { get; init; } = 64L << 20;
 
     /// <summary>On a full disk, puts are refused once the log has fewer free bytes than this. The reserve is for deletions, compactions and settings. A
-    /// follower also needs it for entries that were in flight when its disk filled up: tens of thousands of deletions, or a full window of puts.</summary>
+    /// follower also uses it for entries in flight when its disk fills up. It holds tens of thousands of deletions or a full window of puts.</summary>
     public long LogReserveBytes { get; init; } = 16L << 20;
 
     /// <summary>Receives the durations of syncs, commits and applying; null to measure nothing.</summary>

@@ -6,8 +6,8 @@ namespace RaftStore.Node;
 /// <param name="Initial">The initial state of the Raft core.</param>
 /// <param name="Store">The state machine, loaded from the snapshot or empty.</param>
 /// <param name="Snapshots">The snapshot directory; the snapshot worker owns it from now on.</param>
-/// <param name="Quarantine">The mark for a state that is known to be wrong; the snapshot worker owns it from now on.</param>
-/// <param name="InitialMembers">The members recorded in the node's identity. For a node that joined later, the members at that time.</param>
-/// <param name="Microseconds">A monotonic clock, with which the event loop measures how long it has been applying.</param>
+/// <param name="Quarantine">The on-disk quarantine mark; the snapshot worker owns it from now on.</param>
+/// <param name="InitialMembers">The members recorded in the node's identity. For a node that joined later, the members when it joined.</param>
+/// <param name="Microseconds">A monotonic clock that the event loop uses to measure the time spent applying entries.</param>
 public sealed record NodeStart(RaftInitialState Initial, KvStore Store, LogWriter Log, SnapshotStore Snapshots, QuarantineMarker Quarantine,
     Configuration InitialMembers, Func<long> Microseconds);

@@ -12,7 +12,7 @@ public sealed record NodeStatus
     /// <summary>The node's current term.</summary>
     public required long Term { get; init; }
 
-    /// <summary>The known leader, or none. A leader names itself only once the first entry of its term is applied.</summary>
+    /// <summary>The known leader, or none. A leader reports itself here only after applying the first entry of its term.</summary>
     public required NodeId Leader { get; init; }
 
     /// <summary>The highest log index that the node knows to be committed.</summary>
@@ -33,14 +33,14 @@ public sealed record NodeStatus
     /// <summary>The current members, according to the newest entry in the log.</summary>
     public required Configuration Configuration { get; init; }
 
-    /// <summary>The members as of the last applied entry, which no later leader can undo.</summary>
+    /// <summary>The members as of the last applied entry. No later leader can roll this configuration back.</summary>
     public required Configuration AppliedConfiguration { get; init; }
 
-    /// <summary>True once an applied entry has removed this node from the cluster for good.</summary>
+    /// <summary>True once an applied entry has permanently removed this node from the cluster.</summary>
     public bool IsRemoved => AppliedConfiguration.WasRemoved(Id);
 
-    /// <summary>The state includes everything committed before this time on the node's clock, in milliseconds; -1 if unknown. It bounds the staleness of local
-    /// reads.</summary>
+    /// <summary>A time on the node's clock, in milliseconds; -1 if unknown. The state includes everything committed before this time, which bounds the
+    /// staleness of local reads.</summary>
     public required long FreshAsOfMs { get; init; }
 
     /// <summary>How long the last 1,024 log writes took, including their syncs.</summary>
@@ -55,7 +55,7 @@ public sealed record NodeStatus
     /// <summary>The last snapshot that was found damaged on this node's disk and is being replaced; null if there was none.</summary>
     public DamagedSnapshot? DamagedSnapshot { get; init; }
 
-    /// <summary>Where this node's log was last found damaged on disk, in a part that a snapshot replaces; null if no damage was found.</summary>
+    /// <summary>The last damage found in this node's log on disk; null if there was none. A snapshot replaces the damaged part.</summary>
     public DamagedLog? DamagedLog { get; init; }
 
     /// <summary>The snapshot that is being loaded; null if this node has a state.</summary>
@@ -90,13 +90,13 @@ public sealed record NodeStatus
 /// <param name="Reason">What is wrong with the snapshot.</param>
 public sealed record RefusedSnapshot(NodeId Sender, EntryId LastIncluded, string Reason);
 
-/// <summary>A snapshot that was found damaged on this node's disk while it was being sent. It is not sent again, and a new one replaces it.</summary>
+/// <summary>A damaged snapshot on this node's disk, detected while sending it. It is not sent again, and a new snapshot replaces it.</summary>
 /// <param name="LastIncluded">The last entry in the snapshot.</param>
 /// <param name="Reason">The file, and what is wrong with it.</param>
 public sealed record DamagedSnapshot(EntryId LastIncluded, string Reason);
 
-/// <summary>A part of this node's log that was found damaged on disk while it was read for a follower. All its entries are already applied, so a snapshot
-/// replaces that part.</summary>
+/// <summary>Damage in this node's log on disk, detected while reading entries for a follower. The damaged entries are already applied, so a snapshot replaces
+/// them.</summary>
 /// <param name="BeforeIndex">The damage is somewhere before this entry.</param>
 /// <param name="Reason">The file, and what is wrong with it.</param>
 public sealed record DamagedLog(long BeforeIndex, string Reason);
@@ -113,7 +113,7 @@ public readonly record struct SyncLatency(long P50Microseconds, long P99Microsec
 /// <param name="Index">The applied index at which the hashes were compared.</param>
 /// <param name="OwnHash">The hash of this node's state.</param>
 /// <param name="OtherHash">The hash that a majority agrees on or, without a majority, the hash of one other member.</param>
-/// <param name="HasMajority">False if no majority agreed, so that it is unknown which state is right.</param>
+/// <param name="HasMajority">False if no majority agreed. In that case it is unknown which state is correct.</param>
 public sealed record DivergenceReport(long Index, string OwnHash, string OtherHash, bool HasMajority);
 
 /// <summary>The progress of loading a snapshot. The old state is dropped first, so that memory holds only one state. Until the snapshot is loaded, the node

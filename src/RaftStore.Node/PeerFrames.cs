@@ -2,17 +2,17 @@ using System.Buffers.Binary;
 
 namespace RaftStore.Node;
 
-/// <summary>The frames' common header. <c>WIRE.md</c> describes their contents; the code for those is in <c>Codec/</c>.</summary>
+/// <summary>The header that all frames share. The frame bodies are described in <c>WIRE.md</c> and implemented in <c>Codec/</c>.</summary>
 /// <remarks>
 /// Little-endian:
 /// <code>
 ///  0  u32  length of the whole frame in bytes, this header included
-///  4  u32  length of the head in bytes, this header included; what follows it are sealed batches
+///  4  u32  length of the head in bytes, this header included; sealed batches follow the head
 ///  8  u32  CRC-32C of the head from offset 12 onwards and of its first eight bytes
 /// 12  u8   kind
 /// 13  u8   version of the kind's body, 1
 /// 14  u16  group, 0
-/// 16  the body, and after the head the batches
+/// 16  the body (the rest of the head), then the batches
 /// </code>
 /// </remarks>
 public static class PeerFrames

@@ -15,7 +15,7 @@ public enum RepairStage
     /// <summary>The snapshot is complete, checked and durable, and is being loaded. The node's own state is gone.</summary>
     Loading,
 
-    /// <summary>The leader's state is loaded; the mark of the quarantine is being removed.</summary>
+    /// <summary>The leader's state is loaded; the quarantine mark is being removed.</summary>
     Lifting,
 }
 

@@ -3,7 +3,7 @@ namespace RaftStore.Node;
 /// <summary>The thread on which a caller continues once it has its response.</summary>
 public enum ResumeOn
 {
-    /// <summary>The thread pool. The caller may block and take its time.</summary>
+    /// <summary>The thread pool. The continuation may block or run for a long time.</summary>
     ThreadPool,
 
     /// <summary>The event loop's thread, if that is faster. The continuation must be short and must never block. This saves a thread wake-up, which costs more

@@ -46,7 +46,7 @@ public enum RefusalReason
     /// <summary>The command exceeds the quota of the node that received it. The server checks this before the replica sees the command.</summary>
     NodeQuota,
 
-    /// <summary>The command needs a rules version that not all members are known to support. The server checks this before proposing.</summary>
+    /// <summary>The command needs a newer rules version, which some members may not support. The server checks this before proposing.</summary>
     OldRules,
 }
 

@@ -40,8 +40,8 @@ public readonly record struct ClusterId(ulong Value)
     public override string ToString() => Value.ToString("x16", CultureInfo.InvariantCulture);
 }
 
-/// <summary>A Raft group of a cluster: its members agree on one log. So far there is only group 0. Frames, records and snapshots contain the group's number,
-/// so that several groups can later share a connection or a log without a new format.</summary>
+/// <summary>The id of a Raft group. The members of a group replicate one log. So far there is only group 0. Frames, records and snapshots contain the group's
+/// number, so that several groups can later share a connection or a log without a new format.</summary>
 public readonly record struct GroupId(ushort Value)
 {
     /// <summary>The only group so far.</summary>
@@ -51,8 +51,8 @@ public readonly record struct GroupId(ushort Value)
     public override string ToString() => Value.ToString(CultureInfo.InvariantCulture);
 }
 
-/// <summary>An entry's index and the term of the leader that created it. By the Log Matching Property (thesis §3.5) they identify the whole prefix up
-/// to that entry.</summary>
+/// <summary>An entry's index and the term of the leader that created it. Together they identify the whole log up to that entry (Log Matching Property, thesis
+/// §3.5).</summary>
 /// <param name="Index">1 for the first entry; 0 for the position before it.</param>
 /// <param name="Term">0 only at index 0.</param>
 public readonly record struct EntryId(long Index, long Term)
@@ -60,8 +60,8 @@ public readonly record struct EntryId(long Index, long Term)
     /// <summary>The position before the first entry.</summary>
     public static readonly EntryId Zero;
 
-    /// <summary>True if a log that ends in this entry is at least as up-to-date as one that ends in <paramref name="other"/> (thesis §3.6.1: later
-    /// term, or same term and at least as long).</summary>
+    /// <summary>Compares two logs by their last entries. True if this entry's log is at least as up-to-date as that of <paramref name="other"/>: it has a later
+    /// term, or the same term and at least the same length (thesis §3.6.1).</summary>
     public bool IsAtLeastAsUpToDateAs(EntryId other) => Term != other.Term ? Term > other.Term : Index >= other.Index;
 
     /// <summary><c>index/term</c>.</summary>
@@ -69,13 +69,13 @@ public readonly record struct EntryId(long Index, long Term)
 }
 
 /// <summary>Figure 2's persistent state, except the log. Term and vote change together, atomically.</summary>
-/// <param name="Term">currentTerm: the latest term this node has seen; it never goes back.</param>
+/// <param name="Term">currentTerm: the latest term this node has seen; it never decreases.</param>
 /// <param name="VotedFor">The candidate that got this node's vote in <paramref name="Term"/>, or <see cref="NodeId.None"/>.</param>
 public readonly record struct HardState(long Term, NodeId VotedFor);
 
-/// <summary>Identifies one <see cref="State.PersistRequest"/>. The disk reports a finished write by this token and never by a log index, so that an entry
-/// replaced in the meantime does not count as durable.</summary>
+/// <summary>Identifies one <see cref="State.PersistRequest"/>. Finished writes are reported by token, not by log index. Otherwise, an entry that was replaced
+/// during the write would count as durable.</summary>
 public readonly record struct PersistToken(long Value);
 
-/// <summary>Identifies one request for a read index. The caller chooses it and never reuses it, not even for a retry.</summary>
+/// <summary>Identifies one request for a read index. The caller chooses the id and never reuses it, not even for a retry.</summary>
 public readonly record struct ReadId(long Value);

@@ -13,12 +13,12 @@ public sealed class RaftInvariantException : Exception
     }
 }
 
-/// <summary>Checks safety rules in every build. They catch our own bugs; bad input from peers and clients is refused long before it gets here.</summary>
+/// <summary>Checks safety rules in every build. The checks catch bugs in RaftStore. Bad input from peers and clients is rejected much earlier.</summary>
 public static class Invariant
 {
-    /// <summary>Returns only if the rule holds.</summary>
+    /// <summary>Throws if the rule is violated.</summary>
     /// <param name="holds">True if the rule holds.</param>
-    /// <param name="message">The rule and the numbers; formatted only if the rule is broken.</param>
+    /// <param name="message">Describes the rule and the offending values; formatted only if the rule is broken.</param>
     /// <exception cref="RaftInvariantException">The rule is broken.</exception>
     public static void Check([DoesNotReturnIf(false)] bool holds, [InterpolatedStringHandlerArgument(nameof(holds))] ref Message message)
     {

@@ -12,8 +12,8 @@ public sealed class RaftOptions
     /// <summary>Seeds the random election timeouts. Two nodes with the same seed would keep timing out together.</summary>
     public required ulong Seed { get; init; }
 
-    /// <summary>The shortest time without a leader before a follower campaigns, in milliseconds. A leader also steps down after this long without
-    /// contact with a quorum, and a follower refuses pre-votes for this long after it heard its leader.</summary>
+    /// <summary>The shortest time without a leader before a follower campaigns, in milliseconds. A leader also steps down after this long without contact with
+    /// a quorum, and a follower rejects pre-votes for this long after each message from its leader.</summary>
     public int MinElectionTimeoutMs { get; init; } = 1000;
 
     /// <summary>The longest election timeout, in milliseconds.</summary>
@@ -37,10 +37,10 @@ public sealed class RaftOptions
     /// <summary>Maximum unacknowledged bytes of entries in flight to one follower.</summary>
     public long MaxInflightBytes { get; init; } = 8L << 20;
 
-    /// <summary>Maximum AppendEntries messages to one follower that may not have arrived yet.</summary>
+    /// <summary>Maximum number of AppendEntries messages in transit to one follower.</summary>
     public int MaxInflightMessages { get; init; } = 64;
 
-    /// <summary>Maximum number of reads waiting for confirmation in the core; one such read may stand for any number of callers.</summary>
+    /// <summary>Maximum number of reads waiting for confirmation in the core. One such read may serve any number of callers.</summary>
     public int MaxPendingReads { get; init; } = 4096;
 
     internal void Validate()

@@ -12,7 +12,7 @@ public enum StepDownReason
     /// <summary>The leader's disk has completed nothing for an election timeout.</summary>
     DiskStuck,
 
-    /// <summary>The leader's disk is full or its memory is short, and another voter has capacity.</summary>
+    /// <summary>The leader is low on disk space or memory, and another voter has capacity.</summary>
     NoCapacity,
 
     /// <summary>An operator requested a leadership transfer.</summary>

@@ -9,8 +9,8 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Server;
 
-/// <summary>One RaftStore node inside this process, with the HTTP API and etcd's API. Several can run side by side. Thread-safe.</summary>
-/// <remarks>A server takes no signals, forces no garbage collections, and never ends the process.</remarks>
+/// <summary>One RaftStore node inside this process, with the HTTP API and etcd's API. Several servers can share a process. Thread-safe.</summary>
+/// <remarks>A server handles no signals, forces no garbage collections, and never ends the process.</remarks>
 /// <example><code>await using var server = await RaftStoreServer.StartAsync(new() { DataDirectory = path });</code></example>
 public sealed class RaftStoreServer : IAsyncDisposable
 {
@@ -55,10 +55,10 @@ public sealed class RaftStoreServer : IAsyncDisposable
     /// <summary>Cancelled when the server begins to stop, for any reason.</summary>
     public CancellationToken Stopping => _host.Stopping;
 
-    /// <summary>Completes when the server has stopped and has released its ports and its data directory: after <see cref="StopAsync"/>, or after the
-    /// cluster has removed this node.</summary>
-    /// <remarks>After a fatal error it faults with that error, such as a <see cref="StorageIoException"/>. The node has stopped responding to clients and
-    /// peers by then, and no acknowledged write is lost. If the disk hangs, the data directory stays locked until the process ends.</remarks>
+    /// <summary>Completes when the server has stopped and has released its ports and its data directory. The server stops after <see cref="StopAsync"/>, or
+    /// after the cluster has removed this node.</summary>
+    /// <remarks>After a fatal error, such as a <see cref="StorageIoException"/>, the task faults with that error. By then the node has stopped responding to
+    /// clients and peers, and no acknowledged write is lost. If the disk hangs, the data directory stays locked until the process ends.</remarks>
     public Task Completion { get; private set; } = Task.CompletedTask;
 
     /// <summary>The server's services.</summary>
@@ -111,14 +111,14 @@ public sealed class RaftStoreServer : IAsyncDisposable
 
     /// <summary>Transfers leadership, finishes the open requests, syncs the log and stops.</summary>
     /// <param name="cancellationToken">Cancels only the wait; the shutdown continues.</param>
-    /// <returns>A task that ends like <see cref="Completion"/>.</returns>
+    /// <returns>A task with the same result as <see cref="Completion"/>.</returns>
     public Task StopAsync(CancellationToken cancellationToken = default)
     {
         _host.BeginShutdown();
         return Completion.WaitAsync(cancellationToken);
     }
 
-    /// <summary>Like <see cref="StopAsync"/>, but does not throw a fatal error again.</summary>
+    /// <summary>Like <see cref="StopAsync"/>, but does not rethrow a fatal error.</summary>
     public async ValueTask DisposeAsync() => await StopAsync().ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
     /// <summary>Starts a server for a program that owns its process.</summary>
@@ -146,7 +146,7 @@ public sealed class RaftStoreServer : IAsyncDisposable
         return server;
     }
 
-    /// <summary>Binds the client ports before the node starts, so that a port in use leaves nothing on disk.</summary>
+    /// <summary>Binds the client ports before the node starts, so that nothing is written to disk if a port is in use.</summary>
     private async Task ListenAndLoadAsync()
     {
         ServerLog.Starting(_log, ServerVersion.Text, _settings.Name, _settings.DataPath);

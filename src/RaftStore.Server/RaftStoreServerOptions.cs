@@ -18,8 +18,8 @@ public sealed class RaftStoreServerOptions
     /// members, the port must be fixed.</summary>
     public string ListenUrl { get; init; } = "http://127.0.0.1:0";
 
-    /// <summary>Where to serve the other nodes, as <c>ADDRESS:PORT</c> (<c>--peer-listen</c>). By default this node's entry in
-    /// <see cref="InitialCluster"/>, or else a free loopback port.</summary>
+    /// <summary>The address to listen on for peers, as <c>ADDRESS:PORT</c> (<c>--peer-listen</c>). Defaults to this node's entry in
+    /// <see cref="InitialCluster"/>, or else to a free loopback port.</summary>
     public string? PeerListenAddress { get; init; }
 
     /// <summary>The initial members of a new cluster, including this node (<c>--cluster</c>). Maps each name to a peer address, as <c>HOST:PORT</c>. Null for a
@@ -37,8 +37,8 @@ public sealed class RaftStoreServerOptions
     /// <summary>The data directory's file system; null for <see cref="FileSystems.Default"/>. Certificates and the audit log use the real disk.</summary>
     public IFileSystem? FileSystem { get; init; }
 
-    /// <summary>Receives the server's log; by default nothing is logged. Its loggers must not block, because the node's event loop calls them. The server does
-    /// not dispose of the factory.</summary>
+    /// <summary>The factory for the server's loggers; by default nothing is logged. The loggers must not block, because the node's event loop calls them. The
+    /// server does not dispose of the factory.</summary>
     public ILoggerFactory LoggerFactory { get; init; } = NullLoggerFactory.Instance;
 
     /// <summary>Validates the options.</summary>

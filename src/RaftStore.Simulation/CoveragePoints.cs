@@ -3,7 +3,7 @@ namespace RaftStore.Simulation;
 /// <summary>The coverage points: rare situations that the faults should cause.</summary>
 public static class CoveragePoints
 {
-    /// <summary>The number of runs that reaches all coverage points, whatever the seeds. Fewer runs may miss some points by chance.</summary>
+    /// <summary>The number of runs that is enough to reach all coverage points with any seeds. Fewer runs may miss some points by chance.</summary>
     public const ulong MinSeeds = 1000;
 
     private static readonly string[] OfDisksAndStates =
@@ -165,6 +165,6 @@ public static class CoveragePoints
         "watch waited for a node that was behind it",
     ];
 
-    /// <summary>The points that must be reached in a batch of runs. If one is missing, the faults do not have their intended effect.</summary>
+    /// <summary>The points that must be reached in a batch of runs. A missed point means that the faults are not working as intended.</summary>
     public static IReadOnlyList<string> Expected { get; } = [.. OfLeadersAndNetworks, .. OfMembers, .. OfDisksAndStates, .. OfModelAndWatches];
 }

@@ -9,11 +9,11 @@ public static class SeedBatch
 
     /// <summary>Runs <paramref name="count"/> seeds, starting with <paramref name="first"/>, on all cores, with one thread per run.</summary>
     /// <param name="output">Receives the broken rules, how often each coverage point was reached, and the verdict as the last line.</param>
-    /// <param name="progress">Receives a line from time to time.</param>
+    /// <param name="progress">Receives periodic progress lines.</param>
     /// <param name="replay">The command that replays a seed; the seed is appended to it.</param>
-    /// <returns>0, or 6 if a seed broke a rule, or if <see cref="CoveragePoints.MinSeeds"/> or more runs never reached a coverage point.</returns>
-    /// <exception cref="ArgumentOutOfRangeException">There are no such seeds.</exception>
-    /// <exception cref="OperationCanceledException">The runs were cancelled, and those in progress have ended.</exception>
+    /// <returns>0 on success; 6 if a seed broke a rule, or if a batch of at least <see cref="CoveragePoints.MinSeeds"/> runs missed a coverage point.</returns>
+    /// <exception cref="ArgumentOutOfRangeException">The seed range is invalid.</exception>
+    /// <exception cref="OperationCanceledException">The batch was cancelled. Thrown after the current runs have ended.</exception>
     public static int Run(ulong first, ulong count, TextWriter output, TextWriter progress, string replay, CancellationToken cancellationToken = default)
         => Run(first, count, output, progress, replay, seed => Simulator.Run(seed), cancellationToken);
 
@@ -29,7 +29,7 @@ public static class SeedBatch
         ulong done = 0;
         long virtualMs = 0;
 
-        // On a busy machine the thread pool would start more and more runs at once, and each of them takes memory.
+        // Limit the parallelism. On a busy machine, the thread pool would keep adding runs, and each run takes memory.
         ParallelOptions perCore = new() { MaxDegreeOfParallelism = Environment.ProcessorCount, CancellationToken = cancellationToken };
         Parallel.For((long)first, (long)(first + count), perCore, seed =>
         {

@@ -28,7 +28,7 @@ internal sealed class SimulationRun : World
     private readonly DamageInvariants _damage;
     private readonly StaleDiskInvariants _olderCopies;
 
-    // Null if the initial members know each other from the start.
+    // Null if the run uses a static list of initial members.
     private readonly SimulatedBootstrap? _bootstrap;
 
     public SimulationRun(ulong seed, FaultProfile profile, Action<string>? listener)

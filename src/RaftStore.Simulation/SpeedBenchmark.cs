@@ -3,8 +3,8 @@ using RaftStore.Simulation.Machines;
 
 namespace RaftStore.Simulation;
 
-/// <summary>Measures how much faster than real time a cluster is simulated: three nodes, a hundred client operations per virtual second, each seed's own
-/// faults, every rule checked, one thread.</summary>
+/// <summary>Measures how much faster than real time a cluster is simulated on one thread. Each run has three nodes, 100 client operations per virtual second
+/// and the seed's faults, and checks every rule.</summary>
 public static class SpeedBenchmark
 {
     /// <summary>The default number of seeds for a measurement.</summary>
@@ -57,7 +57,7 @@ public static class SpeedBenchmark
         return failed == 0 ? 0 : 6;
     }
 
-    // A cluster with membership changes would not keep three members.
+    // Disable membership changes, so that the cluster keeps three members.
     private static SimulationResult RunOne(ulong seed)
         => Simulator.Run(seed,
             FaultProfile.Draw(seed) with { Machines = Machines, MembershipEveryMs = 0, WipeEveryMs = 0, OperationsPerSecond = OperationsPerSecond });

@@ -9,7 +9,7 @@ namespace RaftStore.Storage;
 /// <summary>A node's progress in bootstrapping its cluster.</summary>
 public enum BootstrapPhase
 {
-    /// <summary>The cluster id is saved here, but perhaps not yet by every initial member. The node may not vote.</summary>
+    /// <summary>This node has saved the cluster id, but other initial members may not have saved it yet. The node must not vote.</summary>
     Forming,
 
     /// <summary>Every initial member has the cluster id. The node votes.</summary>
@@ -21,16 +21,16 @@ public enum BootstrapPhase
 /// <param name="Node">This node's id in the cluster.</param>
 /// <param name="Name">This node's name.</param>
 /// <param name="State">Whether bootstrap is complete.</param>
-/// <param name="InitialMembers">The initial configuration, active until a snapshot or an entry replaces it. For a node that joined later: the members when it
-/// joined, including itself.</param>
+/// <param name="InitialMembers">The initial configuration, active until a snapshot or an entry replaces it. For a node that joined later, this is the
+/// membership at the time it joined, including the node itself.</param>
 public sealed record NodeIdentity(ClusterId Cluster, NodeId Node, string Name, BootstrapPhase State, Configuration InitialMembers)
 {
     /// <summary>The instance id that this directory sent when its node joined the cluster; 0 for an initial member.</summary>
     public ulong Instance { get; init; }
 }
 
-/// <summary>A node's data directory, locked while this object exists. Holds <c>identity.json</c>, <c>LOCK</c>, <c>wal/</c> and <c>snapshots/</c>; mode
-/// 0700.</summary>
+/// <summary>A node's data directory, locked while this object exists. It holds <c>identity.json</c>, <c>LOCK</c>, <c>wal/</c> and <c>snapshots/</c>, and has
+/// mode 0700.</summary>
 public sealed class DataDirectory : IDisposable
 {
     private const string LockName = "LOCK";
@@ -60,8 +60,8 @@ public sealed class DataDirectory : IDisposable
     }
 
     /// <summary>Locks the directory, creating it if necessary, and reads its identity.</summary>
-    /// <exception cref="DataDirectoryException">The directory is locked by another process, written by a newer version, damaged, or holds something
-    /// other than a node's data. Nothing in it was created or changed.</exception>
+    /// <exception cref="DataDirectoryException">The directory is locked by another process, written by a newer version, damaged, or holds something other than
+    /// a node's data. Nothing in the directory was created or changed.</exception>
     public static DataDirectory Open(IFileSystem files, string path)
     {
         try
@@ -84,24 +84,24 @@ public sealed class DataDirectory : IDisposable
     /// <summary>The directory of the snapshots.</summary>
     public string SnapshotPath => DurableFiles.Combine(Path, SnapshotsName);
 
-    /// <summary>The marker of a node whose state is known to be corrupt. It survives a restart.</summary>
+    /// <summary>Marks this node's state as corrupt. The marker survives a restart.</summary>
     public QuarantineMarker Quarantine => new(_files, Path);
 
     /// <summary>The node's identity; null while the directory is empty.</summary>
     public NodeIdentity? Identity { get; private set; }
 
-    /// <summary>Where a complete replacement for this data directory can be built. It has no effect until <see cref="CommitReplacement"/>.</summary>
+    /// <summary>The path for building a complete replacement of this data directory. Its contents are ignored until <see cref="CommitReplacement"/>.</summary>
     public string ReplacementPath => DurableFiles.Combine(Path, DirectoryReplacement.TemporaryName);
 
-    /// <summary>The path where the old contents are archived after the given cluster has replaced them.</summary>
+    /// <summary>The path where the old contents are archived when the given cluster's data replaces them.</summary>
     public string ArchivePath(ClusterId replacement) => DirectoryReplacement.ArchivePath(Path, replacement);
 
     /// <summary>Removes whatever an earlier, unfinished attempt left under <see cref="ReplacementPath"/>.</summary>
     /// <exception cref="StorageIoException">Some files may remain; they do no harm.</exception>
     public void DiscardReplacement() => DirectoryReplacement.Discard(_files, Path);
 
-    /// <summary>Replaces identity, log and snapshots by those under <see cref="ReplacementPath"/>, and archives the old ones. A crash leaves either the old or
-    /// the new contents: the next <see cref="Open"/> finishes an exchange that had begun.</summary>
+    /// <summary>Replaces the identity, log and snapshots with those under <see cref="ReplacementPath"/>, and archives the old ones. A crash leaves either the
+    /// old or the new contents, because the next <see cref="Open"/> finishes an interrupted replacement.</summary>
     /// <exception cref="StorageIoException">It is unknown whether the old or the new contents are durable.</exception>
     public void CommitReplacement()
     {
@@ -130,8 +130,8 @@ public sealed class DataDirectory : IDisposable
         Identity = identity;
     }
 
-    /// <summary>Returns the instance id, which identifies this directory when its node asks to join a cluster. It is generated once and durable before it is
-    /// returned. A node that crashes while joining retries with the same instance id; a node with a new disk cannot.</summary>
+    /// <summary>Returns the instance id, which identifies this directory when its node asks to join a cluster. The id is generated once, and is durable before
+    /// this method returns. A node that crashes while joining retries with the same instance id. A node with a new disk gets a different id.</summary>
     /// <exception cref="DataDirectoryException">The file that holds the instance id is damaged.</exception>
     public ulong GetOrCreateInstance(Func<ulong> generate)
     {
@@ -155,7 +155,7 @@ public sealed class DataDirectory : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _lock.Dispose();
 
-    /// <summary>Returns the path itself or one of its parents, if it is a file where a directory is needed. Otherwise returns null.</summary>
+    /// <summary>Returns the path or parent path that should be a directory but is a file. Null if there is none.</summary>
     private static string? FindBlockingFile(IFileSystem files, string path)
     {
         for (string? rest = path.TrimEnd('/'); rest is { Length: > 0 }; rest = System.IO.Path.GetDirectoryName(rest))
@@ -188,8 +188,8 @@ public sealed class DataDirectory : IDisposable
             path, -1, "another process is using this data directory. Stop it, or give this node its own directory (--data)");
         try
         {
-            // Read the identity again under the lock, because another process may have changed it. Sync the directory first: the process that created its files
-            // may have died before syncing it.
+            // Read the identity again under the lock, because another process may have changed it. Sync the directory first, because the previous process may
+            // have died before syncing the directory.
             files.SyncDirectory(path);
             if (DirectoryReplacement.IsPending(files, path))
             {

@@ -2,11 +2,10 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage;
 
-/// <summary>Replaces the identity, log and snapshots of a data directory, and archives the old ones. A crash leaves either all of the old ones or all of the
-/// new ones.</summary>
-/// <remarks>The new contents are built in <c>recovery.tmp</c>, which a node ignores. Renaming it to <c>recovery</c> is the commit point: from then on, opening
-/// the directory first finishes the exchange, name by name. The identity is moved last; while it is in <c>recovery</c>, the exchange is unfinished.
-/// <c>FORMAT.md</c> covers every crash.</remarks>
+/// <summary>Replaces the identity, log and snapshots of a data directory, and archives the old ones. The replacement is atomic, even across a crash.</summary>
+/// <remarks>The new contents are built in <c>recovery.tmp</c>, which a node ignores. Renaming it to <c>recovery</c> is the commit point. From then on, opening
+/// the data directory first moves the remaining files into place. The identity is moved last, so the replacement is unfinished while the identity is in
+/// <c>recovery</c>. <c>FORMAT.md</c> covers every crash.</remarks>
 internal static class DirectoryReplacement
 {
     /// <summary>Where the new contents are built.</summary>
@@ -15,7 +14,7 @@ internal static class DirectoryReplacement
     private const string PendingName = "recovery";
     private const string ArchivePrefix = "before-";
 
-    /// <summary>True if an exchange is committed but is not finished.</summary>
+    /// <summary>True if a replacement is committed but not finished.</summary>
     internal static bool IsPending(IFileSystem files, string path) => files.FileExists(DurableFiles.Combine(PendingPath(path), IdentityFile.Name));
 
     /// <summary>Removes the files of an earlier, uncommitted attempt. The removal need not be durable, because those files are ignored.</summary>
@@ -28,10 +27,10 @@ internal static class DirectoryReplacement
         }
     }
 
-    /// <summary>Commits the exchange. The contents of <see cref="TemporaryName"/> must be durable.</summary>
+    /// <summary>Commits the replacement. The contents of <see cref="TemporaryName"/> must be durable.</summary>
     internal static void Commit(IFileSystem files, string path, string lockName)
     {
-        // An earlier exchange leaves a directory with only a lock file in it. Delete that file, because a rename can replace only an empty directory.
+        // An earlier replacement leaves a directory with only a lock file in it. Delete that file, because a rename can replace only an empty directory.
         string oldLock = DurableFiles.Combine(PendingPath(path), lockName);
         if (files.FileExists(oldLock))
         {
@@ -42,8 +41,8 @@ internal static class DirectoryReplacement
         files.SyncDirectory(path);
     }
 
-    /// <summary>Finishes a directory swap that a crash interrupted.</summary>
-    /// <param name="names">The names to exchange besides the identity.</param>
+    /// <summary>Finishes a replacement that a crash interrupted.</summary>
+    /// <param name="names">The files and directories to replace, besides the identity.</param>
     internal static void Finish(IFileSystem files, string path, IReadOnlyList<string> names)
     {
         string identityPath = DurableFiles.Combine(PendingPath(path), IdentityFile.Name);
@@ -58,10 +57,10 @@ internal static class DirectoryReplacement
         }
     }
 
-    /// <summary>The directory that keeps the old data after the cluster <paramref name="replacement"/> has replaced it.</summary>
+    /// <summary>The directory that archives the old data when the data of cluster <paramref name="replacement"/> replaces it.</summary>
     internal static string ArchivePath(string path, ClusterId replacement) => DurableFiles.Combine(path, ArchivePrefix + replacement);
 
-    // The quarantine marker describes the old state, so it is archived first. If it is already gone, this exchange was resumed.
+    // The quarantine marker describes the old state, so it is archived first. The marker may already be gone if this replacement is being resumed.
     private static void ArchiveMarker(IFileSystem files, string path, string archive)
     {
         string marker = DurableFiles.Combine(path, QuarantineMarker.Name);

@@ -7,12 +7,10 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage;
 
-/// <summary>The content of <c>identity.json</c>: JSON that people can read, with a checksum over its text, so that an edited or damaged file is not mistaken
-/// for another node's identity.</summary>
-/// <remarks>
-/// The last member is <c>"crc32c"</c>: eight hexadecimal digits, the CRC-32C of every byte before the comma in front of it. <c>FORMAT.md</c> has an
-/// example.
-/// </remarks>
+/// <summary>Encodes <c>identity.json</c>. The file is readable JSON with a checksum, so that an edited or damaged file is not mistaken for another node's
+/// identity.</summary>
+/// <remarks> The last property is <c>"crc32c"</c>. It holds the CRC-32C of all bytes before the preceding comma, as eight hexadecimal digits. <c>FORMAT.md</c>
+/// has an example. </remarks>
 internal static class IdentityFile
 {
     internal const string Name = "identity.json";

@@ -11,8 +11,8 @@ namespace RaftStore.Storage;
 /// <param name="HasMajority">True if a majority agreed on the other hash.</param>
 public sealed record QuarantineInfo(long Index, string OwnHash, string OtherHash, bool HasMajority);
 
-/// <summary>The file that marks this node's state as corrupt. Only its existence counts. The content is for people, so even a damaged file is a marker. Not
-/// thread-safe.</summary>
+/// <summary>The file that marks this node's state as corrupt. Only its existence matters. The content is informational, so even a damaged file counts as a
+/// marker. Not thread-safe.</summary>
 public sealed class QuarantineMarker
 {
     /// <summary>The file's name in the data directory.</summary>

@@ -1,8 +1,8 @@
 namespace RaftStore.Verification;
 
-/// <summary>Records what clients were told and checks rules that must always hold: no acknowledged write is lost, and no read is older than a response given
-/// before it began. Every response names the store's revision, so the order can be checked without a search. Thread-safe.</summary>
-/// <remarks>This check finds fewer violations than a search for a linearization would, but it never reports a false alarm.</remarks>
+/// <summary>Records the responses that clients received, and checks two rules: no acknowledged write is lost, and no read is older than a response that
+/// preceded it. Every response includes the store's revision, so the order can be checked without a search. Thread-safe.</summary>
+/// <remarks>This check finds fewer violations than a search for a linearization would, but it has no false positives.</remarks>
 public sealed class AcknowledgedHistory
 {
     private readonly Lock _lock = new();
@@ -125,7 +125,7 @@ public sealed class AcknowledgedHistory
 
     private sealed record Read(string Key, string? Value, long ModRevision, long StoreRevision, long Begun);
 
-    /// <summary>The writes of one key: the acknowledged ones by revision, and those with an unknown outcome.</summary>
+    /// <summary>The writes of one key: acknowledged writes by revision, and writes with an unknown outcome.</summary>
     private sealed class KeyWrites
     {
         private readonly List<Write> _acknowledged;

@@ -1,6 +1,6 @@
 namespace RaftStore.Verification;
 
-/// <summary>Limits for a check. A check that cannot finish within the limits gives up and reports that it did.</summary>
+/// <summary>Limits for a check. A check that cannot finish within the limits reports that it gave up.</summary>
 public sealed record CheckOptions
 {
     /// <summary>Maximum steps of the search for one key; each step linearizes an operation or backtracks. The default takes about a minute. A healthy store's
@@ -10,8 +10,7 @@ public sealed record CheckOptions
     /// <summary>Maximum bytes for the cache of visited search positions. The limit applies to one key's search at a time.</summary>
     public long MaxMemoryBytes { get; init; } = 512L << 20;
 
-    /// <summary>How long the whole search may take. Set it to <see cref="Timeout.InfiniteTimeSpan"/> if the verdict must not depend on the machine's
-    /// speed.</summary>
+    /// <summary>How long the whole search may take. Use <see cref="Timeout.InfiniteTimeSpan"/> if the verdict must not depend on the machine's speed.</summary>
     public TimeSpan Time { get; init; } = TimeSpan.FromMinutes(5);
 
     /// <summary>How long shrinking one violation may take. Zero turns shrinking off.</summary>

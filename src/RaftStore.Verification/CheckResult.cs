@@ -5,13 +5,13 @@ namespace RaftStore.Verification;
 /// <summary>The outcome of a check.</summary>
 public enum Verdict
 {
-    /// <summary>One order explains every response.</summary>
+    /// <summary>Some order of the operations explains every response.</summary>
     Linearizable,
 
     /// <summary>No order explains every response.</summary>
     NotLinearizable,
 
-    /// <summary>No fault was found, but the search gave up on at least one key.</summary>
+    /// <summary>No violation was found, but the search gave up on at least one key.</summary>
     GaveUp,
 }
 
@@ -21,7 +21,7 @@ public enum Verdict
 /// <param name="KeysGivenUp">Keys whose search exceeded its limits; nothing is known about them.</param>
 /// <param name="Operations">The number of operations checked.</param>
 /// <param name="Keys">The number of keys involved.</param>
-/// <param name="Pruned">The number of writes with an unknown outcome that were left out because nothing depends on them.</param>
+/// <param name="Pruned">The number of writes with an unknown outcome that were skipped because no response depends on them.</param>
 /// <param name="Steps">Steps of the search, over all keys.</param>
 /// <param name="Elapsed">How long the check took.</param>
 public sealed record CheckResult(
@@ -34,12 +34,12 @@ public sealed record CheckResult(
     long Steps,
     TimeSpan Elapsed);
 
-/// <summary>A part of the history that proves a fault by itself, whatever else happened.</summary>
+/// <summary>A part of the history that proves a violation, regardless of the other operations.</summary>
 /// <param name="Key">The key concerned.</param>
 /// <param name="Title">What is wrong, in one sentence.</param>
-/// <param name="Piece">The operations that cannot all be right, ordered by the time they were sent.</param>
+/// <param name="Piece">The operations that contradict each other, ordered by the time they were sent.</param>
 /// <param name="Sentences">One sentence per operation, and then the reason why no order explains them.</param>
-/// <param name="IsShortest">True if every operation in <c>Piece</c> is needed for the proof. False if the time for shrinking ran out.</param>
+/// <param name="IsShortest">True if every operation in <c>Piece</c> is needed for the proof. False if shrinking timed out.</param>
 public sealed record Violation(string Key, string Title, IReadOnlyList<Operation> Piece, IReadOnlyList<string> Sentences, bool IsShortest)
 {
     /// <summary>The whole text, one sentence per line.</summary>

@@ -6,7 +6,7 @@ using RaftStore.Verification.Search;
 
 namespace RaftStore.Verification;
 
-/// <summary>One check of one history.</summary>
+/// <summary>Runs the linearizability check on one history.</summary>
 internal sealed class HistoryCheck
 {
     private readonly IReadOnlyList<Operation> _history;
@@ -164,7 +164,7 @@ internal sealed class HistoryCheck
         }
     }
 
-    /// <summary>Reports the smallest set of operations that proves the fault.</summary>
+    /// <summary>Reports the smallest set of operations that proves the violation.</summary>
     /// <param name="disagreement">A contradiction found without a search, if any. It becomes the title of the report.</param>
     private void ReportMinimal(KeyFacts facts, string? disagreement)
     {

@@ -6,17 +6,17 @@ using RaftStore.Verification.Search;
 namespace RaftStore.Verification;
 
 /// <summary>Shrinks a failing history of one key as far as possible, so that people can see what is wrong.</summary>
-/// <remarks> An operation that is left out is not forgotten but treated as unknown: a read then proves nothing, and a write may have taken effect at any time
-/// after it was sent, or never. Any order that explained the whole history would also explain the rest. So if no order explains the remaining operations (the
-/// piece), none explains the history. Shrinking has three steps. It finds the earliest end at which the history already fails, then the latest start, and then
-/// leaves out every group of operations that it can, halving the groups down to single operations. </remarks>
+/// <remarks> A removed operation is treated as having an unknown outcome. A read then proves nothing, and a write may have taken effect at any time after it
+/// was sent, or never. Any order that explained the whole history would also explain the rest. So if no order explains the remaining operations (the piece),
+/// none explains the history. Shrinking has three steps. It finds the earliest end at which the history fails, and then the latest start. Finally, it removes
+/// groups of operations, halving the group size down to one. </remarks>
 internal sealed class Shrinker(string key, CheckOptions options)
 {
     private readonly Stopwatch _clock = Stopwatch.StartNew();
 
     private bool IsTimeUp => _clock.Elapsed > options.ShrinkTimeout;
 
-    /// <summary>Finds the smallest failing part of the history that the shrink timeout allows.</summary>
+    /// <summary>Finds the smallest failing part of the history that can be found before the shrink timeout.</summary>
     /// <param name="events">A history that no order explains.</param>
     public Violation Shrink(IReadOnlyList<KeyEvent> events)
     {
@@ -62,7 +62,7 @@ internal sealed class Shrinker(string key, CheckOptions options)
         return byEnd[low..];
     }
 
-    /// <summary>Drops the rule that an operation must come after earlier responses about any key, if the history still fails without that rule.</summary>
+    /// <summary>Drops the revision floors, which order an operation after earlier responses for any key, if the history still fails without them.</summary>
     private KeyEvent[] WithoutFloors(KeyEvent[] kept, KeyEvent[] all)
     {
         KeyEvent[] blank = [.. kept.Select(entry => entry with { Floor = Floor.None })];
@@ -111,7 +111,7 @@ internal sealed class Shrinker(string key, CheckOptions options)
         }
     }
 
-    /// <summary>The operations that were left out but may have mattered: those sent before the piece ended.</summary>
+    /// <summary>The removed operations that may still matter, because they were sent before the piece ended.</summary>
     private static IEnumerable<KeyEvent> Others(KeyEvent[] all, KeyEvent[] kept)
     {
         HashSet<Operation> sources = new(kept.Select(entry => entry.Source), ReferenceEqualityComparer.Instance);

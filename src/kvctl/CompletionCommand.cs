@@ -4,8 +4,8 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl;
 
-/// <summary><c>completion SHELL</c>: prints a script that lets a shell complete the arguments of <c>kvctl</c>. The script asks <c>kvctl</c> itself, with
-/// <see cref="Directive"/> and what is typed so far.</summary>
+/// <summary><c>completion SHELL</c>: prints a shell completion script. The script gets its suggestions by running <c>kvctl</c> with <see cref="Directive"/> and
+/// the text typed so far.</summary>
 internal static class CompletionCommand
 {
     /// <summary>The first argument of a completion request.</summary>

@@ -5,7 +5,7 @@ namespace RaftStore.Kvctl;
 /// <summary>Describes a parse error in one line, and suggests a correction.</summary>
 internal static class ParseErrors
 {
-    /// <summary>Maps commands and options of other tools to kvctl's names. A two-word key applies only below the command in its first word.</summary>
+    /// <summary>Maps commands and options of other tools to kvctl's names. In a two-word key, the first word is the parent command.</summary>
     private static readonly Dictionary<string, string> Synonyms = new(StringComparer.Ordinal)
     {
         ["endpoint"] = "status",
@@ -40,7 +40,7 @@ internal static class ParseErrors
         ["role revoke-permission"] = "set",
     };
 
-    /// <summary>Range options that <c>get</c> has in other stores, each with a hint on what to use instead. kvctl's <c>get</c> reads only one key.</summary>
+    /// <summary>Maps the range options of other tools' <c>get</c> to hints on what to use instead. kvctl's <c>get</c> reads only one key.</summary>
     private static readonly Dictionary<string, string> RangeHints = new(StringComparer.Ordinal)
     {
         ["--prefix"] = "to list the keys with a prefix, use kvctl list PREFIX",
@@ -80,7 +80,7 @@ internal static class ParseErrors
             : Describe(error);
     }
 
-    /// <summary>True if an unknown word stands before a known command, as in <c>endpoint status</c>.</summary>
+    /// <summary>True if an unknown word precedes a known command, as in <c>endpoint status</c>.</summary>
     public static bool IsBeforeCommand(ParseResult parsed) => parsed.UnmatchedTokens is [var word, ..]
         && parsed.Tokens.TakeWhile(token => token != parsed.CommandResult.IdentifierToken).Any(token => token.Value == word);
 
@@ -148,7 +148,7 @@ internal static class ParseErrors
         return synonym is not null || Distance(word, meant) <= Math.Max(1, word.Length / 3) ? $"; did you mean {meant}?" : null;
     }
 
-    /// <summary>The edit distance, in which swapping two adjacent characters counts as one edit.</summary>
+    /// <summary>The edit distance between two strings. Swapping two adjacent characters counts as one edit.</summary>
     private static int Distance(string one, string other)
     {
         int[,] distance = new int[one.Length + 1, other.Length + 1];

@@ -3,7 +3,7 @@ using RaftStore.Daemon.CommandLine;
 
 namespace RaftStore.Daemon;
 
-/// <summary>The program's log on the standard output, and its own log lines.</summary>
+/// <summary>Configures logging to standard output, and defines the program's own log messages.</summary>
 internal static partial class ConsoleLog
 {
     /// <summary>Creates the loggers. Disposing of the factory flushes them.</summary>
@@ -18,14 +18,14 @@ internal static partial class ConsoleLog
             console.ColorBehavior = LoggerColorBehavior.Disabled;
         });
 
-        // A thread that logs must never wait until the output is read: every request may depend on that thread.
+        // Logging must never block on a full output queue, because the logging thread may be one that every request depends on.
         logging.Services.Configure<ConsoleLoggerOptions>(console => console.QueueFullMode = ConsoleLoggerQueueFullMode.DropWrite);
         logging.AddFilter("Microsoft", LogLevel.Warning);
 
-        // The host would log a stack trace when startup fails. The program's last line says why and what to do; ServerLog keeps the trace for debugging.
+        // Suppress the host's stack trace on a failed startup. The last output line gives the cause and the fix; ServerLog keeps the trace for debugging.
         logging.AddFilter("Microsoft.Extensions.Hosting", LogLevel.None);
 
-        // Kestrel's errors concern single connections: each client that is cut off would fill a page of the log.
+        // Kestrel's errors concern single connections, and it would log a page of text for every dropped client.
         logging.AddFilter("Microsoft.AspNetCore.Server.Kestrel", LogLevel.Critical);
         logging.AddFilter("Microsoft.AspNetCore.Server.Kestrel.Http2", LogLevel.None);
 
@@ -37,7 +37,7 @@ internal static partial class ConsoleLog
         IConfiguration file = new ConfigurationBuilder().AddJsonFile(configurationFile, optional: true).Build();
         logging.AddConfiguration(file.GetSection(SettingSources.LoggingSection));
 
-        // We print no scopes, and Kestrel would keep one for each connection.
+        // Scopes are never printed, but Kestrel would allocate one for each connection.
         logging.Services.Configure<LoggerFilterOptions>(filter => filter.CaptureScopes = false);
     });
 

@@ -8,7 +8,7 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Daemon;
 
-/// <summary>Why a node ended, for the person or program that started it: an exit code and one last line that says what to do.</summary>
+/// <summary>Why a node exited: an exit code, and a final output line that tells the operator what to do.</summary>
 internal readonly record struct NodeFailure(int ExitCode, string Line)
 {
     /// <summary>A setting cannot be used, or a port is taken.</summary>

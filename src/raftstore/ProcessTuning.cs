@@ -4,22 +4,22 @@ using RaftStore.Node;
 
 namespace RaftStore.Daemon;
 
-/// <summary>Tunes a process that runs one node and nothing else: it forces a collection before a snapshot is loaded, and chooses the threads' scheduling policy
-/// on Linux.</summary>
+/// <summary>Tunes a process that runs only one node. It forces a garbage collection before a snapshot is loaded, and chooses the threads' scheduling policy on
+/// Linux.</summary>
 /// <remarks>Under SCHED_BATCH a thread that wakes up does not preempt a running one. If all cores are busy, the woken thread then handles several requests at
 /// once, which saves up to half of the CPU time. With a single client, preemption gives lower latency. See ADR 18.</remarks>
 internal sealed partial class ProcessTuning : IProcessTuning
 {
-    /// <summary>With fewer idle cores than this, the machine is busy.</summary>
+    /// <summary>The machine counts as busy if it has fewer idle cores than this.</summary>
     private const double Busy = 0.5;
 
-    /// <summary>With this many idle cores, the machine is no longer busy. The gap between the two thresholds keeps the policy from flapping.</summary>
+    /// <summary>The machine stops counting as busy at this many idle cores. The gap between the two thresholds prevents flapping.</summary>
     private const double Relaxed = 0.8;
 
-    /// <summary>With this many pending requests on average, batching pays off: a thread that waits for its turn finds several requests.</summary>
+    /// <summary>Batching pays off at this average number of pending requests, because several requests accumulate while a thread waits to run.</summary>
     private const double Many = 1.5;
 
-    /// <summary>With fewer pending requests than this on average, batching no longer pays off.</summary>
+    /// <summary>Batching no longer pays off below this average number of pending requests.</summary>
     private const double Few = 0.5;
 
     private const int OtherPolicy = 0;

@@ -10,7 +10,7 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Daemon;
 
-/// <summary>The program <c>raftstore</c>: runs one <see cref="RaftStoreServer"/>, and owns what belongs to a process: flags, signals, tuning, exit
+/// <summary>The <c>raftstore</c> program. It runs one <see cref="RaftStoreServer"/> and handles the process-level concerns: flags, signals, tuning and exit
 /// codes.</summary>
 internal static partial class Program
 {
@@ -107,7 +107,7 @@ internal static partial class Program
         }
     }
 
-    /// <summary>Notifies systemd as described in sd_notify(3). Microsoft's systemd package does so only if the parent process is named systemd.</summary>
+    /// <summary>Notifies systemd as described in sd_notify(3). Microsoft's systemd package works only if the parent process is named systemd.</summary>
     private static void Notify(string state, ILogger log)
     {
         if (Environment.GetEnvironmentVariable("NOTIFY_SOCKET") is not { Length: > 0 } path)

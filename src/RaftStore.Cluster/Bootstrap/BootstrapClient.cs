@@ -8,15 +8,15 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Cluster.Bootstrap;
 
-/// <summary>Carries the messages of <see cref="BootstrapProtocol"/> over the peer port, and makes identities durable. Each initial member connects to every
-/// other one and exchanges statuses, regularly and after every change. A formed node opens no connections, but still responds. So a node that was down learns
-/// that all initial members have confirmed, and a node that lost its disk learns that it must not come back.</summary>
+/// <summary>Sends and receives the messages of <see cref="BootstrapProtocol"/> over the peer port, and makes identities durable. Each initial member connects
+/// to every other one and exchanges statuses, regularly and after every change. A formed node opens no connections, but still responds. Its responses tell a
+/// restarted node that all initial members have confirmed, and tell a node with a lost disk not to rejoin.</summary>
 internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
 {
     /// <summary>Time between two exchanges with an initial member if nothing changes, in milliseconds.</summary>
     private const int IntervalMs = 250;
 
-    /// <summary>The most bootstrap connections that are served at a time, including those of unknown nodes. Further ones are closed.</summary>
+    /// <summary>The maximum number of concurrent bootstrap connections, including connections from unknown nodes. Further connections are closed.</summary>
     private const int MaxServed = BootstrapCodec.MaxInitialMembers + 8;
 
     /// <summary>The shortest time between two progress lines in the log, in milliseconds.</summary>
@@ -62,7 +62,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
         _isOver = identity is { State: BootstrapPhase.Formed };
     }
 
-    /// <summary>This node, as others see it while it is forming.</summary>
+    /// <summary>The identity that this node presents to other nodes during the bootstrap.</summary>
     public PeerIdentity Self { get; }
 
     /// <summary>What this node is waiting for, in one sentence. Any thread may read it.</summary>
@@ -92,7 +92,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
     /// <summary>The peer address of another initial member, according to the initial cluster; null for an unknown name.</summary>
     public string? AddressOf(string initialMember) => _protocol.Others.FirstOrDefault(other => other.Name == initialMember)?.PeerAddress;
 
-    /// <summary>Takes the steps that need no peer, and starts connecting to the other initial members.</summary>
+    /// <summary>Runs the protocol steps that need no peer, and starts connecting to the other initial members.</summary>
     /// <param name="onCompleted">Called once, with <see cref="BootstrapAction.Formed"/> or <see cref="BootstrapAction.Stop"/>. It must not block.</param>
     /// <param name="onFailed">Called instead if an identity could not be made durable. It must not block.</param>
     public void Start(Action<BootstrapStep> onCompleted, Action<StorageException> onFailed)
@@ -112,7 +112,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
     }
 
     /// <summary>Responds to an initial member until its requests stop. Blocks, so it runs on the connection's own thread.</summary>
-    /// <exception cref="HandshakeException">The message is not a status, or not from the node that the handshake named.</exception>
+    /// <exception cref="HandshakeException">The message is not a status, or its sender differs from the node in the handshake.</exception>
     /// <exception cref="SocketException">The connection broke.</exception>
     public void Serve(PeerSocket socket, string sender)
     {
@@ -144,7 +144,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
         }
     }
 
-    /// <summary>Ends every exchange.</summary>
+    /// <summary>Closes all bootstrap connections.</summary>
     public void Dispose()
     {
         lock (_gate)
@@ -303,7 +303,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
     }
 
     /// <summary>Sends this node's status, receives the peer's status, and waits until it is time for the next exchange.</summary>
-    /// <returns>True if the other side now knows that this node is formed or stopping, so that no more exchanges are needed.</returns>
+    /// <returns>True if the other side now knows that this node is formed or stopping, so no more exchanges are needed.</returns>
     private bool ExchangeOnce(PeerSocket socket, Member other)
     {
         byte[] frame;

@@ -9,11 +9,10 @@ using RaftStore.Storage.Files;
 namespace RaftStore.Cluster.Bootstrap;
 
 /// <summary>Gets this node into a cluster: bootstraps a new cluster from a list of nodes, joins a running cluster, or uses DNS to choose between the two.
-/// Afterwards it keeps responding to initial members, and finds members that have moved.</summary>
+/// Afterwards it still responds to initial members, and finds the new addresses of members that have moved.</summary>
 internal sealed class Bootstrapper : IDisposable
 {
-    /// <summary>How often an initial member without data asks a running cluster whether it was added there, and the timeout of that probe, in
-    /// milliseconds.</summary>
+    /// <summary>The interval and timeout, in milliseconds, of the probes that check whether a running cluster has added this empty initial member.</summary>
     private const int ProbeIntervalMs = 1000;
 
     private readonly ServerSettings _settings;
@@ -35,11 +34,11 @@ internal sealed class Bootstrapper : IDisposable
     private ImmutableArray<string> _joinUrls;
     private bool _isStopped; // under _gate
 
-    /// <summary>Prepares everything, but does not connect yet.</summary>
+    /// <summary>Creates the bootstrapper. It opens no connections yet.</summary>
     /// <param name="directory">The open data directory; the caller still owns it.</param>
     /// <param name="identity">The identity in the data directory; null if the directory is empty.</param>
     /// <param name="initialMembers">The list from <c>--cluster</c>, or this node alone.</param>
-    /// <param name="network">What the peer connections need.</param>
+    /// <param name="network">The limits, sockets and log of the peer connections.</param>
     /// <param name="run">Called with the durable identity once this node belongs to a cluster; it may block.</param>
     /// <param name="fail">Called if this node can never belong to a cluster.</param>
     public Bootstrapper(ServerSettings settings, DataDirectory directory, NodeIdentity? identity, Configuration initialMembers, PeerNetwork network,
@@ -124,7 +123,7 @@ internal sealed class Bootstrapper : IDisposable
         _discovery?.Settle();
     }
 
-    /// <summary>Addresses where DNS found the named node. Also starts a new search, because the caller could not reach the known address.</summary>
+    /// <summary>The addresses that DNS lists for the named node. Also starts a new discovery round, because the known address is unreachable.</summary>
     public IReadOnlyList<string> FindMoved(string name)
     {
         if (_discovery is null)
@@ -155,8 +154,8 @@ internal sealed class Bootstrapper : IDisposable
         ExpectsSender = Volatile.Read(ref _transport)?.Members.Learners.Any(learner => learner.Name == asker || learner.Name == address) == true,
     };
 
-    /// <summary>While this node's directory is empty, joins the other initial members' cluster as soon as an operator has added this node, as after a
-    /// restore.</summary>
+    /// <summary>While the data directory is empty, waits for an operator to add this node to the other initial members' cluster (as after a restore), then
+    /// joins.</summary>
     private async Task WaitToBeAddedAsync()
     {
         while (!Volatile.Read(ref _isStopped) && _directory.Identity is null && !await JoinIfExpectedAsync())

@@ -5,17 +5,17 @@ using RaftStore.Cluster.Transport;
 
 namespace RaftStore.Cluster.Bootstrap;
 
-/// <summary>Repeatedly asks every node that a DNS name lists: first to find initial members or a cluster to join, later to find members that have moved. Runs
-/// on its own thread.</summary>
+/// <summary>Repeatedly probes every address of a DNS name, on its own thread. At first it looks for initial members or a cluster to join. Later it looks for
+/// members that have moved.</summary>
 internal sealed class DiscoveryClient : IDisposable
 {
     /// <summary>Time between two rounds, in milliseconds. Random jitter shortens it by up to half, so that nodes do not probe at the same time.</summary>
     private const int PauseMs = 1000;
 
-    /// <summary>Time between two rounds once this node has a cluster, in milliseconds. A member that does not respond may be away for days.</summary>
+    /// <summary>Time between two rounds once this node has a cluster, in milliseconds. It is longer because a member may be down for days.</summary>
     private const int SettledPauseMs = 5000;
 
-    /// <summary>Timeout for a response, in milliseconds. All nodes are asked at the same time.</summary>
+    /// <summary>Timeout for a response, in milliseconds. All nodes are probed in parallel.</summary>
     private const int ResponseTimeoutMs = 2000;
 
     private readonly object _gate = new();
@@ -124,7 +124,7 @@ internal sealed class DiscoveryClient : IDisposable
             int jitterMs = Random.Shared.Next(PauseMs / 2);
             while (!_isStopped)
             {
-                // During the search, one round follows another. Later, a round runs only on request.
+                // During the search, rounds run continuously. Afterwards, a round runs only on request.
                 bool isDue = _conclude is not null || _isWanted;
                 int pauseMs = _conclude is not null ? PauseMs - jitterMs : SettledPauseMs;
                 long leftMs = _lastRoundMs == long.MinValue ? 0 : _lastRoundMs + pauseMs - Environment.TickCount64;
@@ -170,7 +170,7 @@ internal sealed class DiscoveryClient : IDisposable
             thread.Start();
         }
 
-        // The connect and the response each have their own timeout. Only a hanging resolver takes longer than both together.
+        // Connecting and waiting for the response each have their own timeout. Only a hanging DNS lookup can exceed the sum of both.
         long deadlineMs = Environment.TickCount64 + (2 * ResponseTimeoutMs);
         foreach (Thread thread in threads)
         {

@@ -1,6 +1,6 @@
 namespace RaftStore.Cluster.Bootstrap;
 
-/// <summary>Log lines of discovery, and of a node that tells the cluster its new address: event ids 2400 to 2499.</summary>
+/// <summary>Log lines of discovery and of address updates: event ids 2400 to 2499.</summary>
 internal static partial class DiscoveryLog
 {
     [LoggerMessage(2400, LogLevel.Information, "{Name} is looking for other nodes at {Target}: {Detail}")]

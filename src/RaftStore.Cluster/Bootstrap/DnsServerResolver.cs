@@ -4,13 +4,13 @@ using DnsClient;
 
 namespace RaftStore.Cluster.Bootstrap;
 
-/// <summary>Asks one DNS server for the A and AAAA records of a name. Service registries such as Consul have their own server (port 8600), which the system's
-/// resolver does not ask.</summary>
+/// <summary>Queries one DNS server for the A and AAAA records of a name. Service registries such as Consul run their own DNS server (port 8600), which the
+/// system resolver does not use.</summary>
 internal sealed class DnsServerResolver(IPEndPoint server) : IHostResolver
 {
     private readonly LookupClient _client = new(new LookupClientOptions(server)
     {
-        // An initial member that has just started must show up in the next round.
+        // Disable the cache, so that the next round finds an initial member that has just started.
         UseCache = false,
 
         // A datagram may be lost, so each query is sent twice.
@@ -39,7 +39,7 @@ internal sealed class DnsServerResolver(IPEndPoint server) : IHostResolver
         }
         catch (Exception error) when (error is DnsResponseException or DnsResponseParseException or ArgumentException)
         {
-            // The library reports some damaged responses as an ArgumentException.
+            // The library reports some malformed responses as an ArgumentException.
             throw new SocketException((int)SocketError.NoRecovery, $"the DNS server {server} does not answer: {error.Message.Split('\n')[0]}");
         }
     }

@@ -11,7 +11,7 @@ internal interface IHostResolver
     IReadOnlyList<IPAddress> Resolve(string name);
 }
 
-/// <summary>Resolves names as every other program on this machine does, hosts file included.</summary>
+/// <summary>Resolves names with the operating system's resolver, which also reads the hosts file.</summary>
 internal sealed class SystemResolver : IHostResolver
 {
     /// <inheritdoc/>

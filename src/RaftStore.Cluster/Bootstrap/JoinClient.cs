@@ -10,7 +10,7 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Cluster.Bootstrap;
 
-/// <summary>Asks a running cluster to add this node (<c>--join</c> or DNS), repeatedly until a member agrees or refuses for good.</summary>
+/// <summary>Asks a running cluster to add this node (<c>--join</c> or DNS). Retries until a member accepts or permanently rejects the request.</summary>
 internal sealed class JoinClient : IDisposable
 {
     /// <summary>Time between two attempts, in milliseconds.</summary>
@@ -30,9 +30,9 @@ internal sealed class JoinClient : IDisposable
     private volatile string _detail = "asking the cluster to add this node";
 
     /// <summary>Creates the client. It sends nothing yet.</summary>
-    /// <param name="instance">The number of this node's data directory, already durable.</param>
+    /// <param name="instance">The instance id of this node's data directory. It must already be durable.</param>
     /// <param name="urls">Returns the members' client addresses; called for every attempt.</param>
-    /// <param name="credentials">For members that use TLS: this node's certificate, and the CAs that it trusts.</param>
+    /// <param name="credentials">This node's certificate and trusted CAs, for members that use TLS.</param>
     public JoinClient(ServerSettings settings, ulong instance, Func<IReadOnlyList<string>> urls, TlsCredentials? credentials, ILogger log)
     {
         _settings = settings;
@@ -62,7 +62,7 @@ internal sealed class JoinClient : IDisposable
 
     /// <summary>Repeats the join request until the cluster accepts or permanently refuses it.</summary>
     /// <returns>This node's identity in the cluster; null if <see cref="Dispose"/> was called first.</returns>
-    /// <exception cref="DataDirectoryException">The cluster refuses this node for good.</exception>
+    /// <exception cref="DataDirectoryException">The cluster permanently rejects this node.</exception>
     public async Task<NodeIdentity?> RunAsync()
     {
         try
@@ -101,7 +101,7 @@ internal sealed class JoinClient : IDisposable
                 return Read(text);
             }
 
-            // Ignore the detail text of a node that is not ready: it says what that node waits for, which may be this node.
+            // If the responding node is not ready, ignore its detail text. The text says what that node is waiting for, which may be this node.
             ProblemResponse? problem = ReadProblem(text);
             string reason = problem?.Type == ErrorTypes.NotReady ? "it is not in a cluster yet, or has no leader"
                 : problem?.Detail ?? $"it answered {(int)response.StatusCode}";

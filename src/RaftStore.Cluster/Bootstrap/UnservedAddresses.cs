@@ -17,7 +17,7 @@ internal static class UnservedAddresses
             .Where(address => address.AddressFamily != bound.AddressFamily && !address.IsIPv6LinkLocal).Take(MaxCount).Select(address => $"{address}")]
         : [];
 
-    /// <summary>The results of a round, without the failed probes of addresses that some node has named as unserved.</summary>
+    /// <summary>Filters a round's results: removes the failed probes of addresses that any node has reported as unserved.</summary>
     public static ProbeResult[] Exclude(ProbeResult[] results, IEnumerable<string> own)
     {
         HashSet<string> unserved = [.. own, .. results.SelectMany(result => result.Node?.UnservedAddresses ?? [])];

@@ -6,7 +6,7 @@ namespace RaftStore.Cluster.Faults;
 /// added.</summary>
 internal sealed class DelayLine : IDisposable
 {
-    /// <summary>The capacity in bytes. When it is reached, new actions are refused, like packets at a full network buffer.</summary>
+    /// <summary>The capacity in bytes. A full delay line drops new actions, as a full network buffer drops packets.</summary>
     public const long MaxBytes = 64 << 20;
 
     private readonly object _gate = new();

@@ -4,8 +4,8 @@ using RaftStore.Node.Runtime;
 
 namespace RaftStore.Cluster.Faults;
 
-/// <summary>Injects faults into one node: it loses or delays frames to and from other members, slows down log writes, or changes the speed of the clock. It
-/// wraps the node's interfaces; the node does not know about it.</summary>
+/// <summary>Injects faults into one node: it drops or delays frames to and from other members, slows down log writes, or changes the speed of the clock. The
+/// injector wraps the node's interfaces, so the node is unaware of the faults.</summary>
 /// <remarks>Faults affect only frames between members. Connections stay open, so the peer sees only silence, as in a network partition.</remarks>
 internal sealed class FaultInjector : IDisposable
 {
@@ -39,7 +39,7 @@ internal sealed class FaultInjector : IDisposable
     public long FramesDelayed => Interlocked.Read(ref _framesDelayed);
 
     /// <summary>Changes the faults for all further frames. Frames already delayed still arrive when they are due.</summary>
-    /// <param name="change">Makes the new plan from the current one.</param>
+    /// <param name="change">Builds the new plan from the current plan.</param>
     /// <returns>The new plan.</returns>
     public FaultPlan Change(Func<FaultPlan, FaultPlan> change)
     {
@@ -53,7 +53,7 @@ internal sealed class FaultInjector : IDisposable
         }
     }
 
-    /// <summary>Wraps the transport that the node sends with.</summary>
+    /// <summary>Wraps the node's transport to inject faults into outgoing frames.</summary>
     public IPeerTransport Over(PeerTransport transport)
     {
         Volatile.Write(ref _transport, transport);
@@ -111,7 +111,7 @@ internal sealed class FaultInjector : IDisposable
         return !faults.IsEmpty && Volatile.Read(ref _transport)?.NameOf(peer) is { } name && faults.TryGetValue(name, out fault);
     }
 
-    /// <returns>False if the frame is lost.</returns>
+    /// <returns>False if the frame is dropped.</returns>
     private bool Inject(PeerFault fault, int bytes, Action happen)
     {
         if (!fault.Drops && _delays.TryAdd(fault.DelayMs, bytes, happen))
@@ -133,7 +133,7 @@ internal sealed class FaultInjector : IDisposable
                 return transport.Send(to, channel, frame);
             }
 
-            // A network does not report lost frames.
+            // A dropped frame is reported as sent, because a real network does not report losses.
             injector.Inject(fault, frame.LengthBytes, () => transport.Send(to, channel, frame));
             return true;
         }

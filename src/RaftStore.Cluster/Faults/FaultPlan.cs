@@ -3,7 +3,7 @@ using RaftStore.Node;
 
 namespace RaftStore.Cluster.Faults;
 
-/// <summary>What happens to frames between this node and another one, in one direction.</summary>
+/// <summary>The fault applied to frames between this node and one peer, in one direction.</summary>
 /// <param name="Drops">True to drop the frames.</param>
 /// <param name="DelayMs">Delay of frames that are not dropped, in milliseconds. Their order stays the same.</param>
 internal readonly record struct PeerFault(bool Drops, int DelayMs)
@@ -71,7 +71,7 @@ internal sealed record FaultPlan
 /// <summary>One request to change the faults.</summary>
 /// <param name="To">Receivers, by name.</param>
 /// <param name="From">Senders, by name.</param>
-/// <param name="Fault">What happens to frames between those nodes and this node; an empty fault clears the previous fault.</param>
-/// <param name="LogStallMs">Delay of log writes, in milliseconds; null leaves it as it is.</param>
-/// <param name="TickFactor">The clock's speed, from <see cref="NodeClock.MinFactor"/> to <see cref="NodeClock.MaxFactor"/>; null leaves it as it is.</param>
+/// <param name="Fault">The fault for frames to and from the listed nodes. An empty fault clears the previous fault.</param>
+/// <param name="LogStallMs">Delay of log writes, in milliseconds; null for no change.</param>
+/// <param name="TickFactor">The clock's speed, from <see cref="NodeClock.MinFactor"/> to <see cref="NodeClock.MaxFactor"/>; null for no change.</param>
 internal sealed record FaultChange(IReadOnlyList<string> To, IReadOnlyList<string> From, PeerFault Fault, int? LogStallMs, double? TickFactor);

@@ -5,8 +5,8 @@ using RaftStore.Node.Runtime;
 
 namespace RaftStore.Cluster.Hosting;
 
-/// <summary>After each start, tells the cluster this node's addresses if they changed, so that a node can come back on another machine or port without an
-/// operator. This happens once per start, so addresses that an operator sets later are not overwritten.</summary>
+/// <summary>Updates this node's addresses in the configuration if they have changed, so that a node can restart on another machine or port without an operator.
+/// The update runs once per start, so it does not overwrite addresses that an operator sets later.</summary>
 internal sealed class AddressPublisher : IDisposable
 {
     /// <summary>Time between two checks, in milliseconds.</summary>
@@ -24,7 +24,7 @@ internal sealed class AddressPublisher : IDisposable
     private readonly ILogger _log;
     private readonly CancellationTokenSource _stop = new();
 
-    /// <summary>Does nothing until <see cref="Start"/>.</summary>
+    /// <summary>Creates the publisher. It does nothing until <see cref="Start"/> is called.</summary>
     public AddressPublisher(Replica replica, NodeClock clock, PeerIdentity self, ILogger log)
     {
         _replica = replica;
@@ -33,14 +33,14 @@ internal sealed class AddressPublisher : IDisposable
         _log = log;
     }
 
-    /// <summary>Checks on the thread pool until the cluster has the right addresses.</summary>
+    /// <summary>Starts a background task that runs until the configuration has this node's current addresses.</summary>
     public void Start() => _ = Task.Run(RunAsync);
 
     /// <inheritdoc/>
     public void Dispose() => _stop.Cancel();
 
-    /// <summary>The change that gives the cluster this node's addresses.</summary>
-    /// <returns>Null if the addresses are right.</returns>
+    /// <summary>Builds the membership change that updates this node's addresses.</summary>
+    /// <returns>Null if no update is needed.</returns>
     public static UpdateMember? FindChange(PeerIdentity self, Configuration members)
     {
         if (members.Find(self.Id) is not { } entry)
@@ -95,7 +95,7 @@ internal sealed class AddressPublisher : IDisposable
 
                 AdminOutcome outcome = await _replica.ChangeMembershipAsync(change, _clock.NowMs + AttemptMs);
 
-                // The change was made, or may have been: the next check of the configuration will show it.
+                // The change was or may have been applied. The next check of the configuration confirms it.
                 bool mayBeDone = outcome.Result is AdminResult.Done or AdminResult.Unchanged or AdminResult.Unknown or AdminResult.TimedOut
                     or AdminResult.NoLeader;
                 if (!mayBeDone && told != outcome.Result)

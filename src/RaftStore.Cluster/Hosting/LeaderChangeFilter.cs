@@ -1,21 +1,21 @@
 namespace RaftStore.Cluster.Hosting;
 
-/// <summary>Decides which changes of leader are worth a log line. After a node has voted, it knows no leader until the winner contacts it. That is an
-/// ordinary election, not an outage.</summary>
+/// <summary>Decides which leader changes to log. After a node has voted, it has no leader until the winner contacts it. Such a short gap is a normal election,
+/// not an outage.</summary>
 /// <remarks>Not thread-safe.</remarks>
 internal sealed class LeaderChangeFilter(NodeId leader, long term)
 {
-    /// <summary>The time allowed for a normal election (a few messages and disk writes). Without a leader for longer, requests wait noticeably.</summary>
+    /// <summary>The time allowed for a normal election (a few messages and disk writes). A longer time without a leader delays requests noticeably.</summary>
     public const int ElectionMs = 500;
 
     private NodeId _leader = leader;
     private long _term = term;
     private long _missingSinceMs = -1;
 
-    /// <summary>Compares the leader with the last one that was reported.</summary>
-    /// <param name="leader">The leader; none if this node knows none.</param>
+    /// <summary>Compares the current leader with the last reported leader.</summary>
+    /// <param name="leader">The leader; none if the leader is unknown.</param>
     /// <param name="term">This node's term.</param>
-    /// <param name="nowMs">A clock that never goes back.</param>
+    /// <param name="nowMs">Monotonic time in milliseconds.</param>
     public LeaderChange Check(NodeId leader, long term, long nowMs)
     {
         if (!leader.IsNone)
@@ -47,7 +47,7 @@ internal enum LeaderChange
     /// <summary>There is no change to report.</summary>
     None,
 
-    /// <summary>There is a new leader, or the same one leads in a new term.</summary>
+    /// <summary>There is a new leader, or the same leader was re-elected in a new term.</summary>
     Found,
 
     /// <summary>There has been no leader for longer than an election takes.</summary>

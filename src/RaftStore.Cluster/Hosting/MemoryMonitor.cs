@@ -6,10 +6,10 @@ using RaftStore.Node.Runtime;
 
 namespace RaftStore.Cluster.Hosting;
 
-/// <summary>Keeps garbage from pushing the process beyond its memory budget, and tells the node if memory runs short anyway. A leader then refuses
-/// puts.</summary>
-/// <remarks>Refusing puts is the last resort. Usually the quota keeps the store within the budget, but not before rules version 3, and not on a node that has
-/// less memory than the cluster assumes.</remarks>
+/// <summary>Forces garbage collections to keep the process within its memory budget, and notifies the node if memory is still low. A leader that is low on
+/// memory rejects puts.</summary>
+/// <remarks>Rejecting puts is the last resort, because the quota normally keeps the store within the budget. The quota is not enough before rules version 3, or
+/// if this node has less memory than the cluster assumes.</remarks>
 internal sealed class MemoryMonitor : IDisposable
 {
     private const int IntervalMs = 50;
@@ -26,7 +26,7 @@ internal sealed class MemoryMonitor : IDisposable
     private bool _isLow;
     private long _nextCollectionMs;
 
-    // Both measured after the last forced collection: resident memory excluding the store, and the live heap.
+    // The resident memory (excluding the store) and the live heap, as measured after the last forced collection.
     private long _collectedBytes;
     private long _liveHeapBytes;
 
@@ -41,7 +41,7 @@ internal sealed class MemoryMonitor : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _timer.Dispose();
 
-    /// <summary>Whether memory is short. Two thresholds keep the result from flapping.</summary>
+    /// <summary>Whether memory is low. Two thresholds keep the result from flapping.</summary>
     /// <param name="limits">The cluster's settings; null while the node has no state.</param>
     internal static bool IsLow(MemoryBudget budget, KvLimits? limits, long storeBytes, long liveHeapBytes, bool wasLow)
     {

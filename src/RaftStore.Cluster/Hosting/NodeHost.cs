@@ -13,7 +13,7 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Cluster.Hosting;
 
-/// <summary>What a node is doing.</summary>
+/// <summary>The lifecycle phase of a node.</summary>
 internal enum NodePhase
 {
     /// <summary>Starting, or waiting for the other initial members.</summary>
@@ -98,10 +98,10 @@ internal sealed class NodeHost : IAsyncDisposable
     /// <summary>The bound address for peers, as host:port; empty before the start.</summary>
     public string PeerAddress { get; private set; } = "";
 
-    /// <summary>What the node is doing.</summary>
+    /// <summary>The node's current lifecycle phase.</summary>
     public NodePhase Phase => Volatile.Read(ref _stopping) is not null ? NodePhase.Stopping : Running is not null ? NodePhase.Running : NodePhase.Forming;
 
-    /// <summary>Before the node has started: what the node is waiting for, in one sentence for status and health.</summary>
+    /// <summary>What the node is waiting for before it can start, in one sentence for the status and health endpoints.</summary>
     public string PhaseDetail => Phase switch
     {
         NodePhase.Running => "",
@@ -109,7 +109,7 @@ internal sealed class NodeHost : IAsyncDisposable
         _ => WaitsFor ?? _progress.Detail,
     };
 
-    /// <summary>What a node without a cluster is waiting for; null if it is only loading its own data.</summary>
+    /// <summary>What a node without a cluster is waiting for; null if the node is only loading its own data.</summary>
     public string? WaitsFor => Volatile.Read(ref _bootstrapper)?.Detail is { Length: > 0 } detail ? detail : null;
 
     /// <summary>Cancelled when the server begins to shut down, while the node still serves its last requests.</summary>
@@ -121,7 +121,7 @@ internal sealed class NodeHost : IAsyncDisposable
     /// <summary>The node's clock. All deadlines passed to the node refer to this clock.</summary>
     public NodeClock Clock { get; } = new();
 
-    /// <summary>Counts the clients that sent requests lately.</summary>
+    /// <summary>Counts the clients that sent requests recently.</summary>
     public RecentClients Clients { get; } = new();
 
     /// <summary>The certificates for clients; null without TLS.</summary>
@@ -203,7 +203,7 @@ internal sealed class NodeHost : IAsyncDisposable
         }
         catch (AggregateException failures)
         {
-            // All callbacks have run. One from an embedding program must not end the node's thread, and with it the process.
+            // All callbacks have run. An exception from an embedding program's callback must not crash the node's thread and the process.
             _log.LogError(failures, "A callback failed while the node began to stop.");
         }
     }
@@ -213,8 +213,8 @@ internal sealed class NodeHost : IAsyncDisposable
     /// <param name="timeoutMs">Timeout in milliseconds.</param>
     internal Task<PeerProbe> ProbeAsync(string peer, int timeoutMs) => PeerProbe.AskAsync(Running?.Transport.Self ?? _self, peer, timeoutMs, _network.Sockets);
 
-    /// <summary>If this node leads, transfers leadership to another voter. This takes at most the minimum election timeout. If the transfer fails, the other
-    /// voters hold an election. A second call waits for the first.</summary>
+    /// <summary>If this node is the leader, transfers leadership to another voter. This takes at most the minimum election timeout. If the transfer fails, the
+    /// other voters hold an election. A second call waits for the first call to finish.</summary>
     public Task TransferLeadershipAsync()
     {
         lock (_gate)
@@ -234,7 +234,7 @@ internal sealed class NodeHost : IAsyncDisposable
         NodeLog.TransferredLeadership(_log, outcome.Result, outcome.Member);
     }
 
-    /// <summary>Finishes pending work within <paramref name="limit"/>, then syncs and closes the node. A second call waits for the first.</summary>
+    /// <summary>Finishes pending work within <paramref name="limit"/>, then syncs and closes the node. Later calls wait for the same shutdown.</summary>
     public Task StopAsync(TimeSpan limit)
     {
         lock (_gate)
@@ -342,7 +342,7 @@ internal sealed class NodeHost : IAsyncDisposable
         }
     }
 
-    /// <summary>Halts the node after a fatal error: from now on it applies nothing and sends nothing. Only the first call counts.</summary>
+    /// <summary>Halts the node after a fatal error: from now on it applies nothing and sends nothing. Later calls have no effect.</summary>
     public void Fail(Exception exception)
     {
         if (Interlocked.Exchange(ref _hasFailed, 1) != 0)
@@ -357,7 +357,7 @@ internal sealed class NodeHost : IAsyncDisposable
             _listener?.Dispose();
             Running?.Halt(failure);
 
-            // Log a stack trace only for our own bugs. For a storage error it would bury the line that says what to do.
+            // Log a stack trace only for our own bugs. For a storage error, a stack trace would hide the advice in the message.
             NodeLog.Fatal(_log, failure.Message, failure is StorageException ? null : failure);
         }
         catch (Exception secondary) when (secondary is OutOfMemoryException or AggregateException)
@@ -404,7 +404,7 @@ internal sealed class NodeHost : IAsyncDisposable
         }
     }
 
-    /// <summary>Closes everything in reverse order; the directory's lock goes last.</summary>
+    /// <summary>Closes everything in reverse order; the directory lock is released last.</summary>
     private void Close()
     {
         _bootstrapper?.Dispose();

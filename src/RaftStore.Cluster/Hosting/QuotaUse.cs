@@ -3,7 +3,7 @@ using RaftStore.Kv.Reads;
 namespace RaftStore.Cluster.Hosting;
 
 /// <summary>How full the store is on this node.</summary>
-/// <param name="UsedBytes">The bytes that count towards the quota and cannot be reclaimed to make space for puts.</param>
+/// <param name="UsedBytes">The bytes that count towards the quota, excluding bytes that can be reclaimed.</param>
 /// <param name="LimitBytes">The cluster's quota or the node's own, whichever is closer to being reached.</param>
 /// <param name="IsReadOnly">True if the cluster refuses every put.</param>
 internal readonly record struct QuotaUse(long UsedBytes, long LimitBytes, bool IsReadOnly)

@@ -14,7 +14,7 @@ using RaftStore.Storage.Wal;
 
 namespace RaftStore.Cluster.Hosting;
 
-/// <summary>A node of a formed cluster, with everything that runs for it: log, event loop, connections to its peers.</summary>
+/// <summary>A running member of a formed cluster: its log, event loop and peer connections.</summary>
 internal sealed class RunningNode : IDisposable
 {
     /// <summary>ETIMEDOUT.</summary>
@@ -53,12 +53,12 @@ internal sealed class RunningNode : IDisposable
     /// <summary>Recovers the node from disk and starts its threads.</summary>
     /// <param name="directory">The open data directory; the caller still owns it.</param>
     /// <param name="identity">The node's identity in a formed cluster.</param>
-    /// <param name="findMoved">Further addresses to try for the node of that name; called before every attempt to connect.</param>
+    /// <param name="findMoved">Returns additional addresses for a node name. Called before every connection attempt.</param>
     /// <param name="dependencies">What the node needs from its host.</param>
     /// <param name="progress">Receives the progress of recovery.</param>
     /// <param name="onFatal">Called once if the node fails.</param>
-    /// <param name="onRemoved">Called when the cluster has removed this node, with the source of that information; may be called several times.</param>
-    /// <exception cref="DataDirectoryException">Something in the directory is damaged.</exception>
+    /// <param name="onRemoved">Called, possibly repeatedly, when this node learns of its removal. The argument says how it learned.</param>
+    /// <exception cref="DataDirectoryException">The data directory is corrupt.</exception>
     public static RunningNode Start(
         ServerSettings settings, IFileSystem files, DataDirectory directory, NodeIdentity identity, Func<string, IReadOnlyList<string>> findMoved,
             NodeDependencies dependencies,
@@ -95,8 +95,8 @@ internal sealed class RunningNode : IDisposable
         }
     }
 
-    /// <summary>Refuses new requests, finishes pending ones for at most <paramref name="limit"/>, syncs, and stops every thread.</summary>
-    /// <exception cref="StorageIoException">The disk hangs, so the last entries are not synced and a thread still waits for the disk.</exception>
+    /// <summary>Refuses new requests, waits up to <paramref name="limit"/> for pending requests, syncs, and stops every thread.</summary>
+    /// <exception cref="StorageIoException">The disk hangs. The last entries are not synced, and a thread is still blocked on the disk.</exception>
     public void Stop(TimeSpan limit)
     {
         Replica.BeginShutdown();
@@ -106,7 +106,7 @@ internal sealed class RunningNode : IDisposable
         }
     }
 
-    /// <summary>Stops the node's threads and closes its connections after a fatal error. Waits for nothing, so any thread may call it.</summary>
+    /// <summary>Stops the node's threads and closes its connections after a fatal error. Does not block, so any thread may call it.</summary>
     public void Halt(Exception failure)
     {
         _runtime.Fail(failure);
@@ -125,8 +125,8 @@ internal sealed class RunningNode : IDisposable
         _log.Dispose();
     }
 
-    /// <summary>Addresses to try for a member: from the configuration, from <c>--cluster</c>, then from DNS, so that machines can move. A wrong address does no
-    /// harm, because the handshake checks the cluster id and both node ids.</summary>
+    /// <summary>The addresses to try for a member that may have moved: first from the configuration, then from <c>--cluster</c>, then from DNS. A wrong address
+    /// is harmless, because the handshake checks the cluster id and both node ids.</summary>
     private static List<string> AddressesOf(Member member, ServerSettings settings, Func<string, IReadOnlyList<string>> findMoved) =>
     [
         .. settings.InitialMembers
@@ -181,7 +181,7 @@ internal sealed class RunningNode : IDisposable
 }
 
 /// <summary>What a running node needs from its host.</summary>
-/// <param name="Network">What its peer connections share.</param>
+/// <param name="Network">The state shared by the node's peer connections.</param>
 /// <param name="Faults">The fault injector, or null if it is off.</param>
 /// <param name="Log">The node's own log.</param>
 internal sealed record NodeDependencies(

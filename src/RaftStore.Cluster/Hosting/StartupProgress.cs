@@ -2,8 +2,8 @@ using RaftStore.Node.Recovery;
 
 namespace RaftStore.Cluster.Hosting;
 
-/// <summary>Reports how much of the disk a starting node has read, which can take minutes: in the log every few seconds, and in the node's status
-/// at any time.</summary>
+/// <summary>Reports how much data a starting node has read from disk, since startup can take minutes. Progress is logged every few seconds, and is always
+/// available in the node's status.</summary>
 internal sealed class StartupProgress(ILogger log)
 {
     /// <summary>Time between two log lines. A startup that is faster than this logs no progress.</summary>

@@ -5,8 +5,8 @@ using RaftStore.Node.Runtime;
 
 namespace RaftStore.Cluster.Hosting;
 
-/// <summary>Logs changes of the node's status. It polls ten times a second, so that the event loop never waits for a log line. A role that the node holds only
-/// between two polls may not be logged, but its term always is.</summary>
+/// <summary>Logs changes of the node's status. It polls ten times a second, so that the event loop never waits for a log line. A role held only between two
+/// polls may be missed, but the new term is always logged.</summary>
 internal sealed class StatusLogger : IDisposable
 {
     private const int IntervalMs = 100;
@@ -25,7 +25,7 @@ internal sealed class StatusLogger : IDisposable
 
     /// <summary>Starts polling.</summary>
     /// <param name="nameOf">Returns a peer's name from its connections, or null. A new leader may not be in this node's configuration yet.</param>
-    /// <param name="onRemoved">Called when the cluster has removed this node, with the source of that information.</param>
+    /// <param name="onRemoved">Called when this node learns of its removal from the cluster; the argument says how it learned.</param>
     public StatusLogger(Replica replica, Func<NodeId, string?> nameOf, ServerSettings settings, ILogger log, Action<string> onRemoved)
     {
         _replica = replica;

@@ -5,14 +5,14 @@ namespace RaftStore.Cluster.Limits;
 /// <param name="totalBytes">The whole budget.</param>
 internal sealed class MemoryBudget(long totalBytes)
 {
-    /// <summary>What the program, its threads and its buffers need, whatever the store holds.</summary>
+    /// <summary>The fixed memory use of the program, its threads and its buffers, regardless of the store's size.</summary>
     private const long FixedBytes = 128 << 20;
 
-    /// <summary>A size in bytes that exceeds the longest command.</summary>
+    /// <summary>An upper bound on the size of a command, in bytes.</summary>
     private const long CommandBytes = 20 << 20;
 
-    /// <summary>The default for <c>--max-memory</c>, in bytes: the runtime's heap limit, which defaults to three quarters of a container's memory. With no heap
-    /// limit and no container, it is the machine's memory.</summary>
+    /// <summary>The default for <c>--max-memory</c>, in bytes: the runtime's heap limit, which defaults to three quarters of a container's memory. Without a
+    /// heap limit or a container, the default is the machine's memory.</summary>
     public static long DefaultBytes => GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
 
     /// <summary>The whole budget, in bytes.</summary>
@@ -24,13 +24,13 @@ internal sealed class MemoryBudget(long totalBytes)
     /// <summary>The most memory the store may use, in bytes: the quota, plus versions that are dropped but not reclaimed yet.</summary>
     public long MaxStoreBytes => (QuotaBytes / 8 * 9) + (8 << 20);
 
-    /// <summary>Applied entries that are kept for followers, in bytes. Older ones are read from disk.</summary>
+    /// <summary>The memory for applied entries that are cached for followers, in bytes. Older entries are read from disk.</summary>
     public long LogCacheBytes => Math.Min(totalBytes / 128, 8 << 20);
 
-    /// <summary>Entries that are not applied yet, in bytes.</summary>
+    /// <summary>The memory for entries that are not applied yet, in bytes.</summary>
     public long UnappliedBytes => Math.Clamp(totalBytes / 16, CommandBytes, 64 << 20);
 
-    /// <summary>Writes that wait to be proposed, in bytes.</summary>
+    /// <summary>The memory for writes that are waiting to be proposed, in bytes.</summary>
     public long QueuedBytes => Math.Clamp(totalBytes / 16, CommandBytes, 32 << 20);
 
     /// <summary>Limits the memory of large gRPC requests, from their arrival until their response.</summary>
@@ -39,10 +39,10 @@ internal sealed class MemoryBudget(long totalBytes)
     /// <summary>Limits the memory of large responses that clients have not read yet.</summary>
     public MemoryLimiter Responses { get; } = new(totalBytes / 16);
 
-    /// <summary>Limits the memory of changes that watches read from history. The stall timeout is long, because a watch holds its permit while the node reads
-    /// and while the watch waits for <see cref="Responses"/>.</summary>
+    /// <summary>Limits the memory of changes that watches read from history. The stall timeout is long, because a watch keeps its permit during the read and
+    /// while waiting for <see cref="Responses"/>.</summary>
     public MemoryLimiter Watches { get; } = new(totalBytes / 16, stallTimeoutMs: 20_000);
 
-    /// <summary>New changes that wait for slow watches, in bytes.</summary>
+    /// <summary>The memory for new changes that are queued for slow watches, in bytes.</summary>
     public long WatchBacklogBytes => Math.Min(totalBytes / 16, 128 << 20);
 }

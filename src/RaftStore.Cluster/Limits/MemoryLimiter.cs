@@ -1,6 +1,6 @@
 namespace RaftStore.Cluster.Limits;
 
-/// <summary>An owner of permits that can release them only when its client reads.</summary>
+/// <summary>A permit owner that cannot release its permits until its client reads the data.</summary>
 internal interface IEvictable
 {
     /// <summary>How many bytes have been sent to the owner's client so far.</summary>
@@ -11,16 +11,16 @@ internal interface IEvictable
 }
 
 /// <summary>One share of the <see cref="MemoryBudget"/>. Code that is about to hold memory for a client acquires a permit first. Thread-safe.</summary>
-/// <remarks>An owner, such as a connection, gets a further permit only while it holds less than is free: the dynamic threshold of Choudhury and Hahne (1998).
-/// Permits of more than a quarter of the share are granted in addition to the share, to one owner at a time. An owner that makes no progress while others wait
-/// is evicted. </remarks>
+/// <remarks>An owner, such as a connection, gets another permit only while it holds fewer bytes than remain free (the dynamic threshold of Choudhury and Hahne,
+/// 1998). A permit larger than a quarter of the share does not count against the share, but only one owner at a time may hold such permits. A stalled owner is
+/// evicted if other owners are waiting.</remarks>
 /// <param name="capacityBytes">The size of the share.</param>
 /// <param name="stallTimeoutMs">How long an <see cref="IEvictable"/> may take to send <see cref="MinProgressBytes"/> while others wait.</param>
 internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 3000)
 {
     private const int MinProgressBytes = 64 << 10;
 
-    /// <summary>The stall timeout is counted in sweeps, not in clock time, so a node that was paused does not evict clients for its own delay.</summary>
+    /// <summary>The stall timeout is counted in sweeps, not in clock time, so that a pause of this node does not cause evictions.</summary>
     private const int MaxStalledSweeps = 6;
 
     private readonly Lock _gate = new();
@@ -34,15 +34,15 @@ internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 300
     /// <summary>The size of the share, in bytes.</summary>
     public long CapacityBytes => capacityBytes;
 
-    /// <summary>The largest permit, in bytes. It always fits the longest value plus the previous value, in any encoding.</summary>
+    /// <summary>The largest permit, in bytes. It is always enough for the largest value plus its previous value, in any encoding.</summary>
     public long MaxPermitBytes => Math.Max(2 * capacityBytes, 68 << 20);
 
-    /// <summary>Bytes of all permits.</summary>
+    /// <summary>The total size of all granted permits, in bytes.</summary>
     public long UsedBytes => Volatile.Read(ref _usedBytes);
 
     private int SweepIntervalMs => stallTimeoutMs / MaxStalledSweeps;
 
-    /// <summary>Takes a permit if it fits now.</summary>
+    /// <summary>Acquires a permit if there is capacity now; otherwise returns null.</summary>
     public Permit? TryAcquire(object owner, long bytes)
     {
         lock (_gate)
@@ -64,7 +64,7 @@ internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 300
         }
     }
 
-    /// <summary>Waits for a permit. Waiters are served in order, as far as they fit.</summary>
+    /// <summary>Waits for a permit. Waiters are served in order, but a waiter whose permit does not fit yet is skipped.</summary>
     /// <returns>Null on timeout, or if the permit can never fit.</returns>
     public async ValueTask<Permit?> AcquireAsync(object owner, long bytes, TimeSpan timeout, CancellationToken cancellationToken)
     {
@@ -149,7 +149,7 @@ internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 300
         /// <summary>The permit's size in bytes.</summary>
         public long Bytes { get; private set; } = bytes;
 
-        /// <summary>Releases all but this many bytes.</summary>
+        /// <summary>Shrinks the permit to the given size, and releases the remaining bytes.</summary>
         public void ShrinkTo(long keptBytes)
         {
             lock (limiter._gate)
@@ -166,7 +166,7 @@ internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 300
         public void Dispose() => ShrinkTo(0);
     }
 
-    /// <summary>What one owner holds, and its last progress.</summary>
+    /// <summary>The bytes that one owner holds, and the owner's last recorded progress.</summary>
     private sealed class Holder
     {
         public long Bytes { get; set; }

@@ -10,7 +10,7 @@ public sealed class SettingsException(string message) : Exception(message);
 /// <summary>Describes a flag for the parser, the help and the reference page.</summary>
 /// <param name="Name">The flag without its dashes, which is also its key in <c>appsettings.json</c>.</param>
 /// <param name="Placeholder">Stands for the value in the help; empty for a switch.</param>
-/// <param name="Range">The allowed values; empty if <paramref name="Description"/> says it all.</param>
+/// <param name="Range">The allowed values; empty if <paramref name="Description"/> already explains them.</param>
 internal sealed record Flag(string Name, string Placeholder, string Description, string Default, string Range = "")
 {
     /// <summary>True if the flag takes no value.</summary>
@@ -24,7 +24,7 @@ internal sealed record Flag(string Name, string Placeholder, string Description,
 /// <remarks>An invalid value throws a <see cref="SettingsException"/> that names its source and the allowed values. Not thread-safe.</remarks>
 internal sealed class FlagSet
 {
-    /// <summary>Former names of flags, which still work, and their current names.</summary>
+    /// <summary>Maps former flag names, which still work, to the current names.</summary>
     public static readonly ImmutableDictionary<string, string> Renamed = new Dictionary<string, string>
     {
         ["heartbeat"] = "heartbeat-interval",
@@ -43,7 +43,7 @@ internal sealed class FlagSet
     /// <summary>Every name that <see cref="TrySet"/> accepts.</summary>
     public static IEnumerable<string> Names => All.Select(flag => flag.Name).Concat(Renamed.Keys);
 
-    /// <summary>Gives a flag a value, replacing an earlier one.</summary>
+    /// <summary>Sets a flag's value, replacing any earlier value.</summary>
     /// <param name="source">Where the value came from, for messages: the flag, the variable, or the key in the file.</param>
     /// <returns>False if no flag has that name.</returns>
     public bool TrySet(string name, string text, string source)
@@ -63,7 +63,7 @@ internal sealed class FlagSet
     /// <summary>Where the flag's value came from: the command line, a variable or the file.</summary>
     public string SourceOf(string name) => _values[name].Source;
 
-    /// <summary>An exception that names a given flag's source and value, followed by the reason.</summary>
+    /// <summary>Creates the exception for an invalid flag. The message has the flag's source, its value and the reason.</summary>
     public SettingsException Invalid(string name, string reason)
     {
         (string text, string source) = _values[name];

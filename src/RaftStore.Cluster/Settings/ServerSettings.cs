@@ -10,7 +10,7 @@ namespace RaftStore.Cluster.Settings;
 /// <param name="Flags">The values that were given.</param>
 internal sealed record ServerSettings(FlagSet Flags)
 {
-    /// <summary>With more initial members, each write would wait for more than eight votes.</summary>
+    /// <summary>The maximum number of initial members. In a larger cluster, each write would need more than eight acknowledgements.</summary>
     public const int MaxInitialMembers = 15;
 
     private const int Second = 1000, Minute = 60 * Second, Hour = 60 * Minute, Million = 1_000_000;
@@ -145,7 +145,7 @@ internal sealed record ServerSettings(FlagSet Flags)
 
     public bool ServesEtcd { get; } = Flags.Choice("etcd-api", ["on", "off"], "Whether etcd's API is served too, on the addresses of --listen.") == "on";
 
-    /// <summary>The default is the version that the differential test compares with.</summary>
+    /// <summary>The default is the etcd version that the differential test runs against.</summary>
     public Version EtcdVersion { get; } = Flags.Version("etcd-version", new Version(3, 5, 30),
         "The version that etcd's clients are told, for tools that want a later etcd. It changes no behaviour.");
 
@@ -179,12 +179,12 @@ internal sealed record ServerSettings(FlagSet Flags)
 internal sealed record InitialMember(string Name, string PeerAddress);
 
 /// <summary>The PEM files of one TLS endpoint.</summary>
-/// <param name="Certificate">The certificate, then any intermediate ones.</param>
+/// <param name="Certificate">The certificate, followed by any intermediate certificates.</param>
 /// <param name="Key">The certificate's key.</param>
 /// <param name="Authorities">The CAs of the other side's certificates; null to request no certificate.</param>
 internal sealed record TlsPaths(string Certificate, string Key, string? Authorities);
 
 /// <summary>Where and how to write the audit log.</summary>
 /// <param name="MaxFileBytes">The size at which the file is rotated.</param>
-/// <param name="RefusesWhenFull">True to refuse requests while the file cannot be written; false to drop their lines.</param>
+/// <param name="RefusesWhenFull">True to refuse requests while the file cannot be written; false to serve them without audit lines.</param>
 internal sealed record AuditSettings(string Path, long MaxFileBytes, bool RefusesWhenFull);

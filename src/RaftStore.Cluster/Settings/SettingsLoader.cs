@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 
 namespace RaftStore.Cluster.Settings;
 
-/// <summary>Makes <see cref="ServerSettings"/> from flags: checks the rules between them, and fills in defaults that depend on other flags.</summary>
+/// <summary>Builds <see cref="ServerSettings"/> from flags: validates flag combinations, and fills in defaults that depend on other flags.</summary>
 internal static class SettingsLoader
 {
     private const int MaxElectionTimeoutMs = 600_000;
@@ -11,7 +11,7 @@ internal static class SettingsLoader
     private const string DefaultPeerListen = "127.0.0.1:7500";
 
     /// <summary>Checks all settings. Writes nothing to disk.</summary>
-    /// <exception cref="SettingsException">A setting is malformed, or contradicts another.</exception>
+    /// <exception cref="SettingsException">A setting is malformed, or conflicts with another setting.</exception>
     public static ServerSettings Load(FlagSet flags)
     {
         ServerSettings given = new(flags);

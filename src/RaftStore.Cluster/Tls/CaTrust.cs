@@ -2,13 +2,13 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace RaftStore.Cluster.Tls;
 
-/// <summary>Tells open connections when the CA of the other side's certificate is no longer trusted. Thread-safe.</summary>
-/// <param name="grace">How long such connections stay open. An operator who replaces all files at once needs time to reach every node.</param>
+/// <summary>Notifies open connections when the CA of the other side's certificate is no longer trusted. Thread-safe.</summary>
+/// <param name="grace">How long such connections stay open. This gives an operator time to replace the files on every node.</param>
 internal sealed class CaTrust(TimeSpan grace)
 {
     private readonly Lock _gate = new();
 
-    /// <summary>One token source per trusted CA, keyed by public key, which stays the same when the CA's certificate is renewed.</summary>
+    /// <summary>One token source per trusted CA, keyed by public key. The public key stays the same when the CA's certificate is renewed.</summary>
     private Dictionary<string, CancellationTokenSource> _ends = [];
 
     /// <summary>Replaces the set of trusted CAs.</summary>
@@ -26,7 +26,7 @@ internal sealed class CaTrust(TimeSpan grace)
         }
     }
 
-    /// <summary>A token that is cancelled when connections with this chain must close. If the chain's CA is untrusted, it is already cancelled.</summary>
+    /// <summary>A token that is cancelled when connections with this chain must close. For an untrusted CA, the token is already cancelled.</summary>
     public CancellationToken EndOf(X509Chain? chain)
     {
         lock (_gate)

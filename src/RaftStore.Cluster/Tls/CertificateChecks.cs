@@ -4,7 +4,7 @@ using RaftStore.Cluster.Settings;
 
 namespace RaftStore.Cluster.Tls;
 
-/// <summary>Makes the checks that the other side of a connection will make, and says what is missing and what to do.</summary>
+/// <summary>Validates this node's certificates as the other side of a connection would, and explains how to fix each error.</summary>
 internal static class CertificateChecks
 {
     /// <summary>OpenSSL refuses shorter RSA keys at its usual security level.</summary>
@@ -16,7 +16,7 @@ internal static class CertificateChecks
     private static readonly Oid ServerAuth = new("1.3.6.1.5.5.7.3.1");
     private static readonly Oid ClientAuth = new("1.3.6.1.5.5.7.3.2");
 
-    /// <summary>Requires both serverAuth and clientAuth of a node's certificate. A user's or a client port's certificate needs only one of them.</summary>
+    /// <summary>Requires a node's certificate to have both serverAuth and clientAuth. User and client port certificates need only one of the two.</summary>
     public static X509ChainPolicy PeerPolicy(TlsCredentials credentials)
     {
         X509ChainPolicy policy = credentials.TrustOnlyAuthorities()!;
@@ -25,11 +25,11 @@ internal static class CertificateChecks
         return policy;
     }
 
-    /// <summary>Whether a certificate is for a host name or an IP address. A wildcard covers one label.</summary>
+    /// <summary>Whether a certificate is valid for the given host name or IP address. A wildcard matches one label.</summary>
     public static bool Names(this X509Certificate2 certificate, string host) =>
         Uri.CheckHostName(host) != UriHostNameType.Unknown && certificate.MatchesHostname(host, allowWildcards: true, allowCommonName: false);
 
-    /// <summary>Lists why other nodes would refuse these credentials. Each reason continues a sentence after "it". Dates are checked elsewhere.</summary>
+    /// <summary>Lists why other nodes would refuse these credentials. Each reason is a phrase without a subject. Expiry is checked elsewhere.</summary>
     public static IEnumerable<string> ForPeers(TlsCredentials credentials, ServerSettings settings)
     {
         X509Certificate2 own = credentials.Certificate.TargetCertificate;
@@ -46,8 +46,8 @@ internal static class CertificateChecks
         }.OfType<string>();
     }
 
-    /// <summary>Lists why clients would refuse these credentials. Each reason continues a sentence after "it".</summary>
-    /// <param name="current">The credentials in use; null at startup. They are the node's only hint at which CAs clients trust.</param>
+    /// <summary>Lists why clients would refuse these credentials. Each reason is a phrase without a subject, such as "is self-signed".</summary>
+    /// <param name="current">The credentials in use; null at startup. The node has no other way to infer which CAs clients trust.</param>
     public static IEnumerable<string> ForClients(TlsCredentials credentials, TlsCredentials? current, ServerSettings settings)
     {
         X509Certificate2 own = credentials.Certificate.TargetCertificate;
@@ -67,7 +67,7 @@ internal static class CertificateChecks
         }.OfType<string>();
     }
 
-    /// <summary>What is wrong with the chain of a node's certificate, as the rest of a sentence that begins with "it"; null if nothing is.</summary>
+    /// <summary>Describes the chain errors of a node's certificate, as a phrase without a subject; null if there are no errors.</summary>
     public static string? DescribePeerFaults(X509ChainStatusFlags faults) => faults switch
     {
         X509ChainStatusFlags.NoError => null,

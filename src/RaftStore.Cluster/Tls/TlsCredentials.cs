@@ -4,16 +4,16 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace RaftStore.Cluster.Tls;
 
-/// <summary>A certificate with its key and chain, and the CAs whose certificates are accepted from the other side.</summary>
-/// <param name="Certificate">What this side presents.</param>
+/// <summary>A certificate with its key and chain, and the CAs that validate the other side's certificate.</summary>
+/// <param name="Certificate">The certificate that this side presents.</param>
 /// <param name="Authorities">The trusted CAs; null if this side does not ask for certificates.</param>
 internal sealed record TlsCredentials(SslStreamCertificateContext Certificate, X509Certificate2Collection? Authorities)
 {
-    /// <summary>When the certificate stops being valid.</summary>
+    /// <summary>When the certificate expires.</summary>
     public DateTime NotAfter => Certificate.TargetCertificate.NotAfter.ToUniversalTime();
 
     /// <summary>Reads the credentials from the text of PEM files.</summary>
-    /// <exception cref="CryptographicException">A text holds no certificate or no key, or the key belongs to another certificate.</exception>
+    /// <exception cref="CryptographicException">A certificate or key is missing, or the key does not match the certificate.</exception>
     public static TlsCredentials Read(string certificate, string key, string? authorities)
     {
         X509Certificate2Collection chain = [];

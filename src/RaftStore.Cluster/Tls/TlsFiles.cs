@@ -3,10 +3,11 @@ using RaftStore.Cluster.Settings;
 
 namespace RaftStore.Cluster.Tls;
 
-/// <summary>Reads certificates from files, and again whenever these change. A bad new file is reported, and the old certificates stay in use.</summary>
+/// <summary>Loads certificates from files, and reloads them on change. If a new file is invalid, the error is logged and the old certificates stay in
+/// use.</summary>
 internal sealed class TlsFiles : IDisposable
 {
-    /// <summary>How often the files are reread. They are only a few kilobytes, and modification times are unreliable for symbolic links.</summary>
+    /// <summary>How often the files are reread. Rereading a few kilobytes is cheap, and modification times are unreliable for symbolic links.</summary>
     private static readonly TimeSpan ReloadInterval = TimeSpan.FromSeconds(2);
 
     /// <summary>How long before a certificate expires the daily log warnings begin.</summary>
@@ -23,9 +24,9 @@ internal sealed class TlsFiles : IDisposable
     private TlsCredentials _current;
 
     /// <summary>Reads the files.</summary>
-    /// <param name="purpose">What the certificates are for, "clients" or "nodes", for messages.</param>
-    /// <param name="findFaults">Given new credentials and those in use, says why the other side would refuse the new ones.</param>
-    /// <exception cref="SettingsException">A file cannot be read, or does not hold what it should.</exception>
+    /// <param name="purpose">The certificates' purpose as shown in messages: "clients" or "nodes".</param>
+    /// <param name="findFaults">Takes the new and the current credentials, and lists why the other side would reject the new credentials.</param>
+    /// <exception cref="SettingsException">A file cannot be read, or its content is invalid.</exception>
     public TlsFiles(TlsPaths paths, string purpose, Func<TlsCredentials, TlsCredentials?, IEnumerable<string>> findFaults, ILogger log)
     {
         _findFaults = findFaults;
@@ -81,7 +82,7 @@ internal sealed class TlsFiles : IDisposable
             TlsCredentials next = TlsCredentials.Read(now.Item1, now.Item2, now.Item3);
             CheckDates(next);
 
-            // Ignore faults that the old certificate has too. They may be harmless, such as a host name that no client uses.
+            // Ignore validation errors that the old certificate also has. They may be harmless, such as a host name that no client uses.
             if (_findFaults(next, Current).Except(_findFaults(Current, null)).FirstOrDefault() is { } fault)
             {
                 throw new CryptographicException($"It {fault}");

@@ -3,11 +3,11 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace RaftStore.Cluster.Tls;
 
-/// <summary>Trusts every CA in a file, as etcd does, including an intermediate CA without its root, as cert-manager and Vault often provide. By default .NET
-/// trusts only roots. Both the server and kvctl use this class.</summary>
+/// <summary>Trusts every CA in a file, as etcd does. This includes an intermediate CA without its root, which cert-manager and Vault often provide. By default
+/// .NET trusts only roots. Both the server and kvctl use this class.</summary>
 public static class TrustAnchors
 {
-    /// <summary>A policy that builds chains up to these CAs, and fetches nothing.</summary>
+    /// <summary>A policy that builds chains up to these CAs, and never downloads certificates.</summary>
     public static X509ChainPolicy PolicyFor(X509Certificate2Collection authorities)
     {
         X509ChainPolicy policy = new()
@@ -34,7 +34,7 @@ public static class TrustAnchors
         }
     }
 
-    /// <summary>The faults of a chain built with <see cref="PolicyFor"/>. The chain may end with, or pass through, any trusted CA.</summary>
+    /// <summary>The validation errors of a chain built with <see cref="PolicyFor"/>. The chain may end with, or pass through, any trusted CA.</summary>
     public static X509ChainStatusFlags FaultsOf(X509Chain? chain)
     {
         const X509ChainStatusFlags Unknown = X509ChainStatusFlags.PartialChain | X509ChainStatusFlags.UntrustedRoot;

@@ -2,10 +2,10 @@ using RaftStore.Node;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Splits the bytes of one connection into frames. The receiver may keep a frame's memory, so a chunk that frames were cut from is never
-/// reused; a new one replaces it. Not thread-safe.</summary>
-/// <remarks>Four zero bytes in place of a frame are a keep-alive. Memory grows with the bytes that have arrived, not with the announced length:
-/// announcing a long frame costs a sender only four bytes.</remarks>
+/// <summary>Splits the bytes of one connection into frames. Frames are slices of a shared chunk. The receiver may keep a frame, so a chunk is never reused. Not
+/// thread-safe.</summary>
+/// <remarks>Four zero bytes in place of a frame are a keep-alive. Memory is allocated as bytes arrive, not from the declared length, because an attacker needs
+/// only four bytes to declare a huge frame.</remarks>
 internal sealed class FrameSplitter : IDisposable
 {
     /// <summary>Bytes in a chunk: small enough to stay off the large-object heap, which is collected only with the oldest generation.</summary>
@@ -66,8 +66,8 @@ internal sealed class FrameSplitter : IDisposable
         return _chunk.AsSpan(_end);
     }
 
-    /// <summary>Accepts bytes that were put into the buffer, and delivers every frame that is now complete.</summary>
-    /// <returns>What is wrong with the bytes, in which case the connection must be closed; or null.</returns>
+    /// <summary>Consumes the bytes that were written to the buffer, and delivers every frame that is now complete.</summary>
+    /// <returns>An error message if the bytes are invalid; otherwise null. After an error, the connection must be closed.</returns>
     public string? Advance(int count)
     {
         if (_own is null)
@@ -175,6 +175,6 @@ internal sealed class FrameMemoryLimit(long maxBytes)
         return false;
     }
 
-    /// <summary>Returns reserved bytes.</summary>
+    /// <summary>Releases reserved bytes.</summary>
     public void Release(long bytes) => Interlocked.Add(ref _takenBytes, -bytes);
 }

@@ -19,7 +19,7 @@ internal static class HandshakeFrames
     /// <summary>The header's length in bytes.</summary>
     public const int HeaderBytes = 12;
 
-    /// <summary>The longest handshake request or response, in bytes; a valid one has less than a thousand.</summary>
+    /// <summary>The longest handshake request or response, in bytes; a valid message is under 1,000 bytes.</summary>
     public const int MaxRequestBytes = 4 << 10;
 
     private const uint Magic = 0x31505352;
@@ -43,7 +43,7 @@ internal static class HandshakeFrames
 
     /// <summary>Reads one message.</summary>
     /// <param name="maxLength">The longest message accepted, in bytes.</param>
-    /// <param name="timeoutMs">Timeout for the whole message; bytes that trickle in do not extend it.</param>
+    /// <param name="timeoutMs">Timeout for the whole message. Receiving part of the message does not reset the timeout.</param>
     /// <returns>Null if the other side closed before the first byte.</returns>
     /// <exception cref="HandshakeException">The bytes are not a message, or did not arrive in time.</exception>
     /// <exception cref="System.Net.Sockets.SocketException">The connection broke.</exception>
@@ -86,7 +86,7 @@ internal static class HandshakeFrames
         Read(socket, MaxRequestBytes, timeoutMs) is { } bytes ? Parse<HandshakeRequest>(bytes) : null;
 
     /// <summary>Reads a handshake response.</summary>
-    /// <exception cref="HandshakeException">The message is not a response, or the other side closed without one.</exception>
+    /// <exception cref="HandshakeException">The message is not a response, or the other side closed the connection without responding.</exception>
     public static HandshakeResponse ReadResponse(PeerSocket socket, int timeoutMs, int maxLength = MaxRequestBytes) =>
         Read(socket, maxLength, timeoutMs) is { } bytes
             ? Parse<HandshakeResponse>(bytes)

@@ -7,7 +7,7 @@ namespace RaftStore.Cluster.Transport;
 /// down. So the check also asks the known members for their member lists. Thread-safe; calls block.</summary>
 internal sealed class MemberCheck(PeerTransport transport, PeerSockets sockets, PeerLimits limits)
 {
-    /// <summary>Space for <see cref="ConfigurationCodec.MaxMembers"/> members with the longest names and addresses.</summary>
+    /// <summary>The maximum response size. It fits <see cref="ConfigurationCodec.MaxMembers"/> members with the longest names and addresses.</summary>
     public const int MaxResponseBytes = 4 << 20;
 
     private readonly Lock _asking = new();
@@ -17,7 +17,7 @@ internal sealed class MemberCheck(PeerTransport transport, PeerSockets sockets, 
     /// <summary>Looks up the sender of a handshake request in this node's member lists; null if no member has that id and name.</summary>
     public Member? FindKnown(HandshakeRequest request) => Find(request, transport.Members) ?? Find(request, transport.Newest);
 
-    /// <summary>Whether an unknown sender is accepted as a member. Without TLS it always is, because it could just as well claim a known name.</summary>
+    /// <summary>Whether an unknown sender is accepted as a member. Always true without TLS, because a sender could claim any name anyway.</summary>
     public bool Admits(PeerSocket socket, HandshakeRequest request)
     {
         if (sockets.Credentials is null || sockets.TrustedNames.Any(socket.HasName))
@@ -25,7 +25,7 @@ internal sealed class MemberCheck(PeerTransport transport, PeerSockets sockets, 
             return true;
         }
 
-        // One round of probes serves all waiting connections, so unknown nodes can neither multiply the probes nor keep a member out.
+        // All waiting connections share one round of probes, so unknown nodes can neither trigger extra probes nor lock out a member.
         if (_asking.TryEnter(limits.ConnectTimeoutMs))
         {
             try
@@ -53,7 +53,7 @@ internal sealed class MemberCheck(PeerTransport transport, PeerSockets sockets, 
             IEnumerable<Member> others = transport.Newest.Members.Where(member => member.Id != transport.Self.Id);
             _heard = [.. others.SelectMany(member => transport.AddressesOf(member).Select(address => Ask(member, address)).OfType<Configuration>().Take(1))];
 
-            // Keep the responses until a member whose handshake timed out has dialled again.
+            // Cache the responses long enough for a member to reconnect after its handshake has timed out.
             _nextRoundMs = Environment.TickCount64 + (2 * limits.RedialMaxMs);
         }
     }

@@ -3,7 +3,7 @@ using System.Text;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Responds to HTTP clients that use the peer port by mistake, so that they see more than a closed connection.</summary>
+/// <summary>Responds to HTTP clients that use the peer port by mistake, so that they get an explanation instead of a closed connection.</summary>
 internal static class MisdirectedHttp
 {
     private const int MaxMethodLength = 7;

@@ -1,10 +1,10 @@
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Throttles the frames per second from a node that this node does not know as a member, because those frames share the event loop with the members'
-/// frames. Not thread-safe.</summary>
+/// <summary>Limits the frame rate of a node that is not a known member, because its frames share the event loop with the members' frames. Not
+/// thread-safe.</summary>
 internal sealed class NonMemberThrottle
 {
-    /// <summary>Frames per second on one connection: far more than the heartbeats, votes and entries of a leader that this node does not know yet.</summary>
+    /// <summary>The maximum frames per second on one connection. A leader that this node does not know yet needs far fewer.</summary>
     public const int MaxFrames = 1000;
 
     private const int WindowMs = 1000;

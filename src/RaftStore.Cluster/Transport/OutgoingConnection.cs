@@ -3,13 +3,11 @@ using RaftStore.Node;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>One channel to one peer. Its own thread connects, shakes hands, sends queued frames, and reconnects when the connection is lost.
+/// <summary>One channel to one peer. Its own thread connects, performs the handshake, sends queued frames, and reconnects when the connection is lost.
 /// <see cref="Send"/> never blocks.</summary>
-/// <remarks>
-/// If nothing is queued, the caller's thread sends a short frame itself, as far as the kernel accepts it without blocking. This saves waking a thread for a
-/// single request. Everything else is queued, and the thread sends it in batches. Measured on two cores, a round trip of 300 bytes over loopback costs 18–23
-/// µs of processor time this way, and 38–43 µs through the queue.
-/// </remarks>
+/// <remarks> If nothing is queued, the caller's thread sends a short frame directly, or as much of it as the kernel accepts without blocking. This saves waking
+/// a thread for a single request. Everything else is queued, and the channel's thread sends it in batches. Measured on two cores, a round trip of 300 bytes
+/// over loopback costs 18–23 µs of processor time this way, and 38–43 µs through the queue. </remarks>
 internal sealed class OutgoingConnection : IDisposable
 {
     private readonly Lock _gate = new();
@@ -35,11 +33,11 @@ internal sealed class OutgoingConnection : IDisposable
     private bool _isStopped;
     private bool _mayBeOver;
 
-    /// <summary>Makes the channel; does not connect yet.</summary>
+    /// <summary>Creates the channel, but does not connect yet.</summary>
     /// <param name="peer">The member to reach.</param>
     /// <param name="addresses">Addresses to try, the most likely first; at least one. Called before every attempt.</param>
-    /// <param name="statusOf">What a log line adds after a node's id.</param>
-    /// <param name="setting">What all channels of the node share.</param>
+    /// <param name="statusOf">Returns the text to log after a node's id.</param>
+    /// <param name="setting">The options shared by all channels of the node.</param>
     public OutgoingConnection(PeerIdentity self, Member peer, PeerChannel channel, Func<IReadOnlyList<string>> addresses,
         Func<NodeId, string> statusOf, OutgoingOptions setting)
     {
@@ -94,8 +92,8 @@ internal sealed class OutgoingConnection : IDisposable
         return true;
     }
 
-    /// <summary>Called when the peer is known to be alive. Skips the wait before reconnecting, and checks whether the current connection still leads to the
-    /// peer's running process.</summary>
+    /// <summary>Called when the peer is known to be alive. Skips the reconnect backoff, and checks whether the current connection is stale, for example because
+    /// the peer has restarted.</summary>
     public void Probe()
     {
         lock (_gate)
@@ -187,8 +185,8 @@ internal sealed class OutgoingConnection : IDisposable
         }
     }
 
-    /// <summary>Replaces the connection without losing a frame, so that the CA of the old certificates can be removed. New frames wait in the queue
-    /// until the peer has read the old connection to its end.</summary>
+    /// <summary>Replaces the connection without losing a frame, so that the old certificates' CA can be removed. New frames wait in the queue until the peer
+    /// has read all data from the old connection.</summary>
     /// <returns>Why the connection ended, or null.</returns>
     private string? Renew(ref PeerSocket socket, string address)
     {
@@ -316,8 +314,8 @@ internal sealed class OutgoingConnection : IDisposable
         }
     }
 
-    /// <summary>Waits before reconnecting. News that the peer is alive ends the wait, but not before the minimum: two nodes that close each other's
-    /// connections would otherwise reconnect as fast as they can.</summary>
+    /// <summary>Waits for the reconnect backoff. The wait ends early if the peer is seen alive, but always lasts for the minimum backoff. Otherwise two nodes
+    /// that close each other's connections would reconnect in a tight loop.</summary>
     private void WaitToRedial(int delayMs)
     {
         long startMs = Environment.TickCount64;
@@ -340,5 +338,5 @@ internal sealed class OutgoingConnection : IDisposable
     }
 }
 
-/// <summary>What a node's outgoing connections share.</summary>
+/// <summary>The options shared by all outgoing connections of a node.</summary>
 internal sealed record OutgoingOptions(PeerLimits Limits, PeerSockets Sockets, PeerEvents Events, Action<NodeId, string> LearnClientAddress, ILogger Log);

@@ -13,14 +13,14 @@ internal interface IBootstrapHandler
     void Serve(PeerSocket socket, string name);
 }
 
-/// <summary>Serves connections on the peer port: shakes hands, and passes them on to the bootstrap or the running node. Any other connection is closed and
-/// counted.</summary>
+/// <summary>Serves connections on the peer port: performs the handshake, then passes the connection to the bootstrap handler or the running node. Rejected
+/// connections are closed and counted.</summary>
 /// <param name="self">This node's identity before it has a cluster.</param>
 /// <param name="describe">Describes this node for a probe, given the sender's name and peer address.</param>
 /// <param name="sockets">Opens and counts connections.</param>
 internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerInfo> describe, PeerLimits limits, PeerSockets sockets, ILogger log)
 {
-    /// <summary>Allows one log line about refusals in this many milliseconds.</summary>
+    /// <summary>Limits how often refused connections are logged.</summary>
     private readonly LogThrottle _refusals = new(intervalMs: 10_000);
 
     private PeerTransport? _transport;
@@ -65,7 +65,7 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
 
             if (response.Refusal == HandshakeRefusal.Target && transport?.Members.IsMember(new NodeId(request.SenderId)) == true)
             {
-                // The sender has not applied a membership change yet, so it wants the member that had this node's name or address before.
+                // The sender has not applied a membership change yet, so it still expects the previous member with this node's name or address.
                 sockets.Meter.CountHandshakeRefused();
                 return;
             }
@@ -96,7 +96,7 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
         }
     }
 
-    /// <summary>Counts a refused connection, and logs it unless such a line was logged shortly before.</summary>
+    /// <summary>Counts a refused connection, and logs it unless another refusal was logged recently.</summary>
     public void NoteRefusal(string remote, string why)
     {
         sockets.Meter.CountHandshakeRefused();

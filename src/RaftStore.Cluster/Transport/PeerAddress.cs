@@ -21,7 +21,7 @@ internal readonly record struct PeerAddress(string Host, int Port)
         return new PeerAddress(host.StartsWith('[') && host.EndsWith(']') ? host[1..^1] : host, port);
     }
 
-    /// <summary>The host's IP addresses, at least one, IPv4 first. For a name this asks DNS, and blocks.</summary>
+    /// <summary>The host's IP addresses, at least one, IPv4 first. For a host name, this blocks on a DNS lookup.</summary>
     /// <exception cref="SocketException">The name is unknown.</exception>
     public IPEndPoint[] Resolve()
     {

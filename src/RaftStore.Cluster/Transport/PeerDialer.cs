@@ -6,7 +6,7 @@ using RaftStore.Node.Messages;
 namespace RaftStore.Cluster.Transport;
 
 /// <summary>Opens the connections of one channel to one peer, and logs failures. Calls block. Not thread-safe.</summary>
-/// <param name="statusOf">What a log line adds after a node's id.</param>
+/// <param name="statusOf">Returns the text to log after a node's id.</param>
 internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel channel, Func<NodeId, string> statusOf, OutgoingOptions setting)
 {
     /// <summary>The wait before new certificates are tried again, in milliseconds. The peer may get the new CA later than this node.</summary>
@@ -16,7 +16,7 @@ internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel cha
     private long _nextTrialMs;
     private string? _lastError;
 
-    /// <summary>Connects and shakes hands.</summary>
+    /// <summary>Connects and performs the handshake.</summary>
     /// <returns>Null on failure.</returns>
     public PeerSocket? TryDial(string address)
     {
@@ -24,7 +24,7 @@ internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel cha
         return TryHandshake(address, HandshakeRules.CreateRequest(self, peer, channel));
     }
 
-    /// <summary>True if this node's certificates have changed since it dialled, and the peer accepts the new ones.</summary>
+    /// <summary>True if this node's certificates have changed since it connected, and the peer accepts the new certificates.</summary>
     public bool HasNewCertificates(string address)
     {
         if (ReferenceEquals(_credentials, setting.Sockets.Credentials) || Environment.TickCount64 < _nextTrialMs)

@@ -3,7 +3,7 @@ namespace RaftStore.Cluster.Transport;
 /// <summary>All connections with one other node, by channel and direction. Written under the transport's lock.</summary>
 internal sealed class PeerLink(Member peer, bool isNonMember, OutgoingConnection[] outgoing)
 {
-    /// <summary>The node, as described by the configuration, or by its handshake if it is a non-member.</summary>
+    /// <summary>The peer's description, from the configuration or, for a non-member, from the handshake.</summary>
     public Member Peer { get; } = peer;
 
     /// <summary>True if this node does not know the peer as a member. The peer may have been added by entries that this node does not have yet.</summary>

@@ -3,8 +3,8 @@ using System.Net.Sockets;
 namespace RaftStore.Cluster.Transport;
 
 /// <summary>Listens on the peer port. Each connection gets its own thread, for the handshake and everything after it.</summary>
-/// <remarks><see cref="PeerLimits.MaxHandshakes"/> limits how many connections may be in their handshake at once. Later, <see cref="PeerAcceptor"/> keeps
-/// one connection for each member and channel.</remarks>
+/// <remarks><see cref="PeerLimits.MaxHandshakes"/> limits the number of concurrent handshakes. After the handshake, <see cref="PeerAcceptor"/> keeps one
+/// connection for each member and channel.</remarks>
 internal sealed class PeerListener : IDisposable
 {
     /// <summary>Connections that the kernel queues until they are accepted.</summary>
@@ -169,7 +169,7 @@ internal sealed class PeerListener : IDisposable
         }
         catch (OutOfMemoryException e)
         {
-            // This node lacks the memory for a frame with committed data. The peer would reconnect and resend the frame forever, so the node fails.
+            // There is not enough memory for a frame with committed data. Fail the node, or the peer would reconnect and resend the frame forever.
             _onFatal(e);
         }
         catch (Exception e)

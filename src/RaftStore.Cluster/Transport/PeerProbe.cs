@@ -3,7 +3,7 @@ using System.Net.Sockets;
 namespace RaftStore.Cluster.Transport;
 
 /// <summary>The result of probing an address.</summary>
-/// <param name="Node">The node that responded; null if there is none that this version understands.</param>
+/// <param name="Node">The node that responded; null if no compatible node responded.</param>
 /// <param name="Error">Why <paramref name="Node"/> is null; otherwise empty.</param>
 internal readonly record struct PeerProbe(PeerInfo? Node, string Error)
 {

@@ -8,7 +8,7 @@ namespace RaftStore.Cluster.Transport;
 /// <summary>One TCP connection to a peer, encrypted after <see cref="Encrypt"/>. One thread reads, one sends, any thread may close.</summary>
 internal sealed class PeerSocket : IDisposable
 {
-    /// <summary>The most pieces in one send; up to this number the runtime allocates nothing.</summary>
+    /// <summary>The maximum number of buffers in one send. Up to this number, the runtime does not allocate.</summary>
     public const int MaxGather = 16;
 
     private readonly Socket _socket;
@@ -27,7 +27,7 @@ internal sealed class PeerSocket : IDisposable
         _meter = meter;
         Remote = DescribeRemote(socket);
 
-        // Frames are batched here already and must leave at once.
+        // Disable Nagle's algorithm, because frames are already batched and must be sent at once.
         _socket.NoDelay = true;
         NoticeDeadPeers(_socket);
         _meter.CountOpened();
@@ -40,7 +40,7 @@ internal sealed class PeerSocket : IDisposable
     public bool IsClosed => Volatile.Read(ref _isClosed) != 0;
 
     /// <summary>Connects.</summary>
-    /// <exception cref="SocketException">Nobody responded in time.</exception>
+    /// <exception cref="SocketException">The connection was not established in time.</exception>
     public static PeerSocket Connect(IPEndPoint target, int timeoutMs, PeerMeter meter)
     {
         Socket socket = new(target.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { Blocking = false };
@@ -79,12 +79,12 @@ internal sealed class PeerSocket : IDisposable
     /// <summary>Whether the other side has a certificate for that name or IP address.</summary>
     public bool HasName(string host) => _tls?.Remote.Names(host) == true;
 
-    /// <summary>Whether the other side's certificate names a member: by its name, or by the host of one of its addresses. Without TLS, every claimed identity
-    /// is accepted.</summary>
+    /// <summary>Whether the other side's certificate is valid for the member's name, or for the host of one of the member's addresses. Without TLS, every
+    /// claimed identity is accepted.</summary>
     public bool IsOf(string name, params string[] addresses) =>
         _tls is null || HasName(name) || addresses.Any(address => HostPort.TryParse(address, out HostPort endpoint) && HasName(endpoint.Host));
 
-    /// <summary>Makes sure that the connection <see cref="IsOf"/> a member.</summary>
+    /// <summary>Throws unless <see cref="IsOf"/> is true for the given member.</summary>
     /// <exception cref="HandshakeException">The certificate belongs to another node.</exception>
     public void CheckIsOf(string name, params string[] addresses)
     {
@@ -94,7 +94,7 @@ internal sealed class PeerSocket : IDisposable
         }
     }
 
-    /// <summary>Reads what has arrived, or waits for something.</summary>
+    /// <summary>Reads the available bytes, or waits until some arrive.</summary>
     /// <returns>0 at the end of the stream, -1 on timeout.</returns>
     /// <exception cref="SocketException">The connection broke.</exception>
     public int Receive(Span<byte> target, int timeoutMs) => _tls is { } tls ? tls.Receive(target, timeoutMs) : ReceivePlain(target, timeoutMs);
@@ -113,8 +113,8 @@ internal sealed class PeerSocket : IDisposable
         }
     }
 
-    /// <summary>Sends as much as the kernel accepts without blocking. Only for a connection made by <see cref="Connect"/>. If it does not send everything, the
-    /// next call must begin with the same bytes.</summary>
+    /// <summary>Sends as much as the kernel accepts without blocking. Only for a connection made by <see cref="Connect"/>. After a partial send, the next call
+    /// must begin with the unsent bytes.</summary>
     /// <param name="pieces">At most <see cref="MaxGather"/>.</param>
     /// <param name="broke">True if the connection broke.</param>
     /// <returns>The number of bytes sent.</returns>
@@ -246,7 +246,7 @@ internal sealed class PeerSocket : IDisposable
         }
     }
 
-    /// <summary>Closes the connection and ends every wait on it. Any thread may call it, more than once.</summary>
+    /// <summary>Closes the connection and wakes every thread that is blocked on it. Any thread may call it, more than once.</summary>
     public void Dispose()
     {
         if (Interlocked.Exchange(ref _isClosed, 1) != 0)
@@ -261,7 +261,7 @@ internal sealed class PeerSocket : IDisposable
         _tls?.Dispose();
     }
 
-    /// <summary>Wakes a thread that is blocked in a receive; closing the descriptor does not.</summary>
+    /// <summary>Wakes a thread that is blocked in a receive; closing the descriptor alone would not wake it.</summary>
     private void ShutDown()
     {
         try
@@ -286,8 +286,8 @@ internal sealed class PeerSocket : IDisposable
         }
     }
 
-    /// <summary>Makes the kernel notice within seconds, not a quarter of an hour, that the peer's machine is gone. The kernel detects this through
-    /// unacknowledged data, which the keep-alives provide.</summary>
+    /// <summary>Makes the kernel detect a dead peer machine within seconds instead of 15 minutes. Detection relies on unacknowledged data, and the keep-alives
+    /// make sure that there is such data.</summary>
     private static void NoticeDeadPeers(Socket socket)
     {
         const int tcpLevel = 6;

@@ -4,25 +4,25 @@ using RaftStore.Cluster.Tls;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Opens and accepts a node's connections to others: counts them, and encrypts them if the node has certificates.</summary>
+/// <summary>Opens and accepts a node's peer connections. Counts them, and encrypts them if the node has certificates.</summary>
 internal sealed class PeerSockets(PeerMeter meter, TlsFiles? certificates = null)
 {
-    /// <summary>The connect timeout is divided among a name's addresses, but into at most this many parts.</summary>
+    /// <summary>The connect timeout is divided by the number of addresses of a host name, but by at most this number.</summary>
     private const int MaxShares = 4;
 
     /// <summary>Counts connections and bytes.</summary>
     public PeerMeter Meter { get; } = meter;
 
-    /// <summary>This node's certificates now; null for none.</summary>
+    /// <summary>This node's current certificates; null for none.</summary>
     public TlsCredentials? Credentials => certificates?.Current;
 
     /// <summary>A node whose certificate has one of these names is accepted as a member, even if this node does not know it yet.</summary>
     public IReadOnlyList<string> TrustedNames { get; init; } = [];
 
-    /// <summary>Connects, and proves who this node is if certificates are used.</summary>
+    /// <summary>Connects, and performs the mutual TLS handshake if the node has certificates.</summary>
     /// <param name="address">host:port.</param>
-    /// <exception cref="SocketException">The name is unknown, or nobody responded in time at any of its addresses.</exception>
-    /// <exception cref="HandshakeException">The other side has no certificate that this node trusts, or the other way round.</exception>
+    /// <exception cref="SocketException">The host name is unknown, or none of its addresses accepted the connection in time.</exception>
+    /// <exception cref="HandshakeException">One side does not trust the other side's certificate.</exception>
     /// <exception cref="FormatException">The address is malformed.</exception>
     public PeerSocket Connect(string address, int timeoutMs)
     {
@@ -39,8 +39,7 @@ internal sealed class PeerSockets(PeerMeter meter, TlsFiles? certificates = null
         }
     }
 
-    /// <summary>Encrypts a connection; it blocks. Without certificates it does nothing.</summary>
-    /// <inheritdoc cref="Connect"/>
+    /// <summary>Performs the TLS handshake, and blocks. Does nothing without certificates.</summary> <inheritdoc cref="Connect"/>
     public void Encrypt(PeerSocket socket, bool isServer, int timeoutMs)
     {
         if (certificates is not null)
@@ -49,7 +48,7 @@ internal sealed class PeerSockets(PeerMeter meter, TlsFiles? certificates = null
         }
     }
 
-    /// <summary>Tries a name's addresses in random order. So a dead or wrong address cannot hide the right one forever.</summary>
+    /// <summary>Tries a name's addresses in random order, so that a dead or wrong address is not always tried first.</summary>
     private PeerSocket ConnectToAny(IPEndPoint[] targets, int timeoutMs)
     {
         Random.Shared.Shuffle(targets);
@@ -70,5 +69,5 @@ internal sealed class PeerSockets(PeerMeter meter, TlsFiles? certificates = null
     }
 }
 
-/// <summary>What all peer connections of a node share.</summary>
+/// <summary>The state shared by all peer connections of a node.</summary>
 internal sealed record PeerNetwork(PeerLimits Limits, PeerSockets Sockets, ILogger Log);

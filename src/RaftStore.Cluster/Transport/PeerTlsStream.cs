@@ -7,12 +7,12 @@ using RaftStore.Cluster.Tls;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Encrypts one connection between nodes with TLS. Each side must have a certificate of a CA that the other trusts.</summary>
+/// <summary>Encrypts one connection between nodes with TLS. Each side must have a certificate from a CA that the other side trusts.</summary>
 /// <remarks>A sender must never block, and <see cref="SslStream"/> cannot do partial writes. So encrypted bytes are buffered here, and count as sent only when
-/// the kernel has taken all of them. Until then the caller offers the same bytes again, and they are not encrypted twice.</remarks>
+/// the kernel has taken all of them. Until then the caller offers the same bytes again, but they are encrypted only once.</remarks>
 internal sealed class PeerTlsStream : IDisposable
 {
-    /// <summary>How much is encrypted at a time.</summary>
+    /// <summary>The maximum number of bytes to encrypt at a time.</summary>
     private const int MaxPieceBytes = 64 << 10;
 
     private readonly PeerSocket _socket;
@@ -84,7 +84,7 @@ internal sealed class PeerTlsStream : IDisposable
     /// <summary>Cancelled when the CA of the other side's certificate is no longer trusted.</summary>
     public CancellationToken Distrusted { get; private set; }
 
-    /// <summary>Reads, with the results of <see cref="PeerSocket.Receive"/>.</summary>
+    /// <summary>Reads and decrypts bytes. The return value is the same as for <see cref="PeerSocket.Receive"/>.</summary>
     public int Receive(Span<byte> target, int timeoutMs)
     {
         _timeoutMs = timeoutMs;
@@ -102,14 +102,14 @@ internal sealed class PeerTlsStream : IDisposable
         }
     }
 
-    /// <summary>Sends everything; it blocks.</summary>
+    /// <summary>Sends all bytes, and blocks if necessary.</summary>
     public void SendAll(ReadOnlySpan<byte> source, int timeoutMs)
     {
         _stream.Write(source);
         SendHeld(timeoutMs);
     }
 
-    /// <summary>Sends as much as the kernel takes, with the results of <see cref="PeerSocket.TrySend"/>.</summary>
+    /// <summary>Sends as much as the kernel accepts. The return value is the same as for <see cref="PeerSocket.TrySend"/>.</summary>
     public int TrySend(IList<ArraySegment<byte>> pieces, out bool broke)
     {
         if (_encrypted == 0)

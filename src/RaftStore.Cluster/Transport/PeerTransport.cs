@@ -6,15 +6,15 @@ namespace RaftStore.Cluster.Transport;
 
 /// <summary>The network of one running node: three channels to every other member, and the connections that other members open. This class and the types that
 /// its connections share are thread-safe.</summary>
-/// <remarks> A connection carries frames in one direction only, from the node that opened it. So two nodes that connect to each other at the same time need not
-/// agree on which connection to keep, and a break in one direction says nothing about the other. The configuration decides who the members are. A member that
-/// has left stays connected for a while, so that it learns that it was removed. A node that is not a member here but belongs to this cluster is served too: it
-/// may have been added by entries that this node does not have yet (<see cref="MemberCheck"/>). </remarks>
+/// <remarks> A connection carries frames in one direction only, from the node that opened it. So two nodes that dial each other at the same time need not agree
+/// on which connection to keep, and each direction can fail independently. The configuration decides who the members are. A removed member stays connected for
+/// a while, so that it learns of its removal. An unknown node of the same cluster is also served, because it may have been added by entries that this node does
+/// not have yet (<see cref="MemberCheck"/>). </remarks>
 internal sealed class PeerTransport : IPeerTransport, IDisposable
 {
     private const int Channels = 3;
 
-    /// <summary>The most non-members to serve. This is more than the number of members that will join while one node is down.</summary>
+    /// <summary>The most non-members to serve. Fewer members than this are expected to join while one node is down.</summary>
     private const int MaxNonMembers = 16;
 
     private readonly Lock _gate = new();
@@ -65,7 +65,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
     private ImmutableSortedDictionary<NodeId, PeerLink> Links => Volatile.Read(ref _links);
 
     /// <summary>Starts connecting and accepting connections.</summary>
-    /// <param name="events">The methods to call.</param>
+    /// <param name="events">The node's callbacks.</param>
     /// <param name="configuration">The current configuration.</param>
     public void Start(PeerEvents events, Configuration configuration)
     {
@@ -127,7 +127,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
     }
 
     /// <summary>Reads frames from an accepted connection until it ends. Blocks, so it runs on the connection's own thread.</summary>
-    /// <returns>False if the sender is not known as a member here and no more such nodes are accepted.</returns>
+    /// <returns>False if the sender is a non-member and the limit on non-members has been reached.</returns>
     public bool Serve(PeerSocket socket, Member from, PeerChannel channel)
     {
         PeerEvents events;
@@ -144,7 +144,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
                 return false;
             }
 
-            // A peer that connects again no longer uses its last connection, even if this node has not noticed yet.
+            // A peer that reconnects has abandoned its previous connection, even if this node has not noticed yet.
             isNonMember = _links[from.Id].IsNonMember;
             PeerSocket?[] incoming = _links[from.Id].Incoming;
             incoming[(int)channel]?.Dispose();
@@ -272,7 +272,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         }
     }
 
-    /// <summary>What a log line adds after a node's id: nothing if it is a member.</summary>
+    /// <summary>The text to log after a node's id; empty for a member.</summary>
     private string StatusOf(NodeId peer) => Links.GetValueOrDefault(peer) is { IsNonMember: true } ? ", not a known member" : "";
 
     private bool TryAddNonMember(Member sender)
@@ -309,7 +309,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         closed.ForEach(link => link.Close());
     }
 
-    /// <returns>What is wrong with the bytes, or null if the connection simply ended.</returns>
+    /// <returns>An error message if the bytes are invalid, or null if the connection ended.</returns>
     private string? ReadFrames(PeerSocket socket, FrameSplitter splitter, Action keepPace, out string why)
     {
         try
@@ -382,11 +382,11 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
     }
 }
 
-/// <summary>The methods of the node that the transport calls.</summary>
+/// <summary>The callbacks from the transport to the node.</summary>
 /// <param name="Receive">Called for each received frame. Returns an error message for an invalid frame, or null.</param>
 /// <param name="Connected">A channel to a peer is ready to send.</param>
-/// <param name="Lost">A channel to a peer is lost, with everything that was queued.</param>
-/// <param name="Removed">A member says that this node was removed from the cluster; the text says who and why.</param>
+/// <param name="Lost">A channel to a peer has failed, and its queued frames are lost.</param>
+/// <param name="Removed">A member reports that this node was removed from the cluster. The text names that member and the reason.</param>
 internal sealed record PeerEvents(
     Func<NodeId, PeerChannel, ReadOnlyMemory<byte>, string?> Receive,
     Action<NodeId, PeerChannel> Connected,

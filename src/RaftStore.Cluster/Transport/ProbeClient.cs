@@ -11,9 +11,9 @@ internal static class ProbeClient
 
     /// <summary>Sends one probe.</summary>
     /// <param name="address">host:port.</param>
-    /// <param name="timeoutMs">Timeout for connecting, and again for the response, in milliseconds. The time to resolve the name is extra.</param>
-    /// <exception cref="SocketException">Nobody responds there, or the name is unknown.</exception>
-    /// <exception cref="HandshakeException">The response is not from a node, or from one that this version does not understand.</exception>
+    /// <param name="timeoutMs">Timeout for connecting, and again for the response, in milliseconds. DNS resolution is not included.</param>
+    /// <exception cref="SocketException">The address is unreachable, or the host name is unknown.</exception>
+    /// <exception cref="HandshakeException">The response is not from a compatible RaftStore node.</exception>
     /// <exception cref="FormatException">The address is malformed.</exception>
     public static PeerInfo Ask(PeerIdentity asker, string address, int timeoutMs, PeerSockets sockets)
     {

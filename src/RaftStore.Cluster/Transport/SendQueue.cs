@@ -10,10 +10,10 @@ internal sealed class SendQueue(int maxBytes)
     private readonly Queue<PeerFrame> _frames = new();
     private int _sentOfFirst;
 
-    /// <summary>Frames not sent completely.</summary>
+    /// <summary>The number of frames that are not completely sent.</summary>
     public int Count => _frames.Count;
 
-    /// <summary>Bytes not sent.</summary>
+    /// <summary>The number of unsent bytes.</summary>
     public long Bytes { get; private set; }
 
     /// <summary>Adds a frame if the byte limit allows it. An empty queue accepts a frame of any size.</summary>

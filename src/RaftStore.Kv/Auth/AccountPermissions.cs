@@ -6,7 +6,7 @@ public sealed class AccountPermissions
     /// <summary>The permissions of an anonymous caller.</summary>
     public static readonly AccountPermissions None = new([], AdminPermissions.None, isAuthenticated: false, isRoot: false);
 
-    /// <summary>All permissions: those of the role <see cref="AuthRole.Root"/>, and of every caller while authentication is off.</summary>
+    /// <summary>All permissions. The role <see cref="AuthRole.Root"/> has them, and so does every caller while authentication is off.</summary>
     public static readonly AccountPermissions All = new([], AdminPermissions.All, isAuthenticated: true, isRoot: true);
 
     private readonly RangeSet _readable;
@@ -38,7 +38,7 @@ public sealed class AccountPermissions
         : new AccountPermissions([.. roles.SelectMany(role => role.Permissions)], roles.Aggregate(AdminPermissions.None, (admin, role) => admin | role.Admin),
             isAuthenticated: true, isRoot: false);
 
-    /// <summary>A copy that reports each check to <paramref name="observer"/>. So an audit log learns which keys a request reads and writes.</summary>
+    /// <summary>Returns a copy that reports each check to <paramref name="observer"/>. The audit log uses it to record the keys a request accesses.</summary>
     public AccountPermissions WithObserver(Action<KeyRange, KeyAccess> observer)
     {
         AccountPermissions observed = (AccountPermissions)MemberwiseClone();

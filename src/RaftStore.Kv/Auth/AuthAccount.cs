@@ -11,7 +11,7 @@ namespace RaftStore.Kv.Auth;
 public sealed record AuthAccount(
     string Name, bool IsToken, long Number, string Secret, long SecretRevision, long ExpiresMs, IReadOnlyList<string> Roles) : AuthRecord(Name)
 {
-    /// <summary>The number of the cluster's own account, which nodes use for work that no client requested. It has all permissions.</summary>
+    /// <summary>The number of the cluster's own account. Nodes use this account for internal work, and it has all permissions.</summary>
     public const long ClusterNumber = 1;
 
     /// <summary>The <see cref="Secret"/> of a user whose password was left empty. No password matches it.</summary>

@@ -2,8 +2,8 @@ using System.Text.Unicode;
 
 namespace RaftStore.Kv.Auth;
 
-/// <summary>Writes and reads the parts of a record: numbers have eight bytes, and texts and keys begin with their length. Once something cannot be read,
-/// everything after it is empty and <see cref="IsAtEnd"/> stays false.</summary>
+/// <summary>Writes and reads the fields of a record. Numbers take eight bytes; strings and keys are length-prefixed. After a read error, all later reads return
+/// empty values and <see cref="IsAtEnd"/> stays false.</summary>
 internal ref struct AuthCodec(ReadOnlySpan<byte> source)
 {
     private ReadOnlySpan<byte> _rest = source;
@@ -38,7 +38,7 @@ internal ref struct AuthCodec(ReadOnlySpan<byte> source)
         return Encoding.UTF8.GetString(text);
     }
 
-    /// <summary>Reads the number of parts that follow, each of at least eight bytes.</summary>
+    /// <summary>Reads the number of elements that follow. Each element takes at least eight bytes.</summary>
     internal int ReadCount()
     {
         long count = ReadNumber();

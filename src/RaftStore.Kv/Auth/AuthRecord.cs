@@ -13,7 +13,7 @@ public abstract record AuthRecord(string Name)
     /// <summary>The longest record, in bytes.</summary>
     public const int MaxBytes = 64 << 10;
 
-    /// <summary>Tells a role, a user and a token with the same name apart.</summary>
+    /// <summary>Distinguishes a role, a user and a token that share a name.</summary>
     internal abstract AuthKind Kind { get; }
 
     /// <summary>The record's unique key.</summary>
@@ -25,7 +25,7 @@ public abstract record AuthRecord(string Name)
     /// <summary>True if both records have the same kind and name, so that one replaces the other.</summary>
     public bool IsSameAs(AuthRecord other) => Id == other.Id;
 
-    /// <summary>True if a build from before rules version 4 could not use this record.</summary>
+    /// <summary>True if this record requires rules version 4, because older builds cannot use it.</summary>
     internal virtual bool NeedsV4 => !IsPlainName(Name);
 
     /// <summary>True if the text is a valid name: 1 to <see cref="MaxNameLength"/> characters.</summary>
@@ -69,7 +69,7 @@ internal enum AuthKind : long
 
     User = 2,
 
-    /// <summary>A token of a machine.</summary>
+    /// <summary>A machine token.</summary>
     Token = 3,
 }
 

@@ -9,7 +9,7 @@ namespace RaftStore.Kv.Commands;
 /// <param name="Name">The lock's name.</param>
 /// <param name="Owner">A name that the client chooses. If a named owner already has a claim, that claim is renewed with the new time to live.</param>
 /// <param name="TtlMs">How long the claim lives after each renewal of its lease, in milliseconds.</param>
-/// <param name="Ticket">A unique id of the request, above 0. <see cref="LeaveLockCommand"/> ends a claim only if no later request has asked for it.</param>
+/// <param name="Ticket">A unique id of the request, above 0. <see cref="LeaveLockCommand"/> ends a claim only if the claim still has this ticket.</param>
 /// <param name="Waits">True to join the queue if another owner holds the lock.</param>
 /// <param name="Exists">True to only renew the owner's claim, and never create one.</param>
 /// <remarks>The result's <see cref="KvResult.Lease"/> is the claim's lease, and its <see cref="KvResult.Version"/> is the token, or 0 while the claim waits.
@@ -74,7 +74,7 @@ public readonly record struct AcquireLockCommand(string Name, string Owner, long
             ? null : "a claim has a wrong owner, time to live or ticket";
     }
 
-    /// <remarks>If the owner already has a claim, the command resets its lease's time to live, and so affects when the lease's keys are deleted.</remarks>
+    /// <remarks>If the owner already has a claim, the command resets the TTL of the claim's lease. That changes when the lease's keys expire.</remarks>
     bool ICommand<AcquireLockCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => LockClaim.IsAllowed(Name, permissions)
         && (state is not { Rules: >= RulesVersion.V2 } || state.Locks.Find(Name, Owner) is not { } own || state.MayControlLease(own.Lease, permissions));
 
@@ -105,7 +105,7 @@ public readonly record struct AcquireLockCommand(string Name, string Owner, long
             return entry.Unchanged(KvStatus.TooManyLeases);
         }
 
-        // The queue is ordered by lease id, so the new id must exceed the last claim's, even if clients have chosen high ids for their own leases.
+        // The queue is ordered by lease id, so the new id must exceed that of the last claim. Client-chosen lease ids can make that id high.
         long lease = Math.Max(state.AppliedIndex * GrantLeaseCommand.IdsPerEntry, queue.LastLease + 1);
         LockClaim added = new(Name, Owner, state.Leases.FreeIdFrom(lease), Ticket, Token: 0);
         if (!state.HasCapacityFor(added.StoredBytes + LeasesView.StoredBytesEach))

@@ -19,8 +19,8 @@ internal sealed class AppliedEntry(KvState state)
     /// <summary>The result for the proposer. The entry's remaining work may still replace this result.</summary>
     internal KvResult Result { get; set; }
 
-    /// <summary>True once a transaction has passed the quota check for all its puts. Checking each put again could fail, because the transaction's own deletes
-    /// leave tombstones, which count towards the quota.</summary>
+    /// <summary>True once a transaction has passed the quota check for all its puts. The puts must not be checked again, because tombstones from the
+    /// transaction's own deletes count towards the quota and could fail the check.</summary>
     internal bool HasCheckedQuota { get; set; }
 
     /// <summary>The remaining budget for range items that the result may hold inline.</summary>
@@ -38,7 +38,7 @@ internal sealed class AppliedEntry(KvState state)
         Permissions = state.Auth.Current.PermissionsOf(account);
     }
 
-    /// <summary>Starts an entry, which has changed nothing yet.</summary>
+    /// <summary>Resets this object for a new entry.</summary>
     internal void Begin(long index, long clusterTimeMs)
     {
         state.BeginEntry(index, clusterTimeMs);
@@ -58,7 +58,7 @@ internal sealed class AppliedEntry(KvState state)
     }
 
     /// <summary>The result of a command that created no revision.</summary>
-    /// <param name="held">The item that failed the condition, if there is one. Since rules version 3 its value is omitted, as no response needs it.</param>
+    /// <param name="held">The item that failed the condition, if any. Since rules version 3, its value is omitted because no response needs it.</param>
     internal KvResult Unchanged(KvStatus status, KeyVersion? held = null) => new(status, state.Revision, 0, 0,
         state.Rules >= RulesVersion.V3 && held is { } item ? item.AsSpan().WithoutValue().ToItem() : held?.ToItem());
 
@@ -78,8 +78,8 @@ internal sealed class AppliedEntry(KvState state)
 
     /// <summary>Splits a long command: later calls of <see cref="Continue"/> do the rest, so that the apply thread can do other work in between. Readers see
     /// all of the command or nothing.</summary>
-    /// <param name="rest">The remaining work, which yields after each version that it changes, except the last. If this work calls <c>ContinueWith</c> itself,
-    /// the nested work runs at the next yield.</param>
+    /// <param name="rest">The remaining work. It must yield between the versions that it changes. If this work calls <c>ContinueWith</c> itself, the nested
+    /// work runs at the next yield.</param>
     internal void ContinueWith(IEnumerator rest) => _rest.Push(rest);
 
     /// <summary>Continues with the remaining work.</summary>

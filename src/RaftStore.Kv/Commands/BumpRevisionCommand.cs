@@ -3,8 +3,8 @@ using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Raises the store's revision and compacts all history, so that no revision of another store can be mistaken for one of this store. Builds from
-/// before <see cref="RulesVersion.V2"/> cannot read this command.</summary>
+/// <summary>Raises the store's revision and compacts all history, so that revisions from another store cannot be mistaken for this store's revisions. Builds
+/// from before <see cref="RulesVersion.V2"/> cannot read this command.</summary>
 /// <param name="Revision">From 1 to <see cref="MaxRevision"/>. If the store is already past this revision, the command only compacts.</param>
 /// <remarks>
 /// <code>
@@ -15,7 +15,7 @@ namespace RaftStore.Kv.Commands;
 /// </remarks>
 public readonly record struct BumpRevisionCommand(long Revision) : ICommand<BumpRevisionCommand>, IKvCommand
 {
-    /// <summary>The highest revision to jump to. Many JSON parsers keep only 53 bits of a number, and half of that range is left for later writes.</summary>
+    /// <summary>The highest target revision. Many JSON parsers keep only 53 bits of a number; this limit leaves half of that range for later writes.</summary>
     public const long MaxRevision = 1L << 52;
 
     private const byte Kind = 21;

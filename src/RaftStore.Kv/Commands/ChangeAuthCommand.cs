@@ -4,8 +4,8 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Changes users, roles and tokens atomically. It is a compare-and-swap on the revision of <see cref="Tables.AuthView"/>: if that has changed, the
-/// condition fails, and the proposer must retry.</summary>
+/// <summary>Changes users, roles and tokens atomically. The command is a compare-and-swap on the revision of <see cref="Tables.AuthView"/>. If that revision
+/// has changed, the command fails and the proposer must retry.</summary>
 /// <param name="Revision">The expected revision.</param>
 /// <param name="IsEnabled">Whether authentication is on afterwards.</param>
 /// <remarks>
@@ -77,7 +77,7 @@ internal readonly ref struct ChangeAuthCommand : ICommand<ChangeAuthCommand>
 
     private AuthId[] Removals { get; }
 
-    /// <remarks>An operator must be able to revoke permissions while disks are full. The number of records is limited.</remarks>
+    /// <remarks>An operator must be able to revoke permissions while disks are full. This is safe because the number of records is limited.</remarks>
     static bool ICommand<ChangeAuthCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
 
     static string? ICommand<ChangeAuthCommand>.Read(ReadOnlySpan<byte> bytes, out ChangeAuthCommand command)

@@ -33,8 +33,8 @@ internal abstract class CommandKind
     /// <summary>Validates a command. Returns the error, or null.</summary>
     internal abstract string? Check(ReadOnlySpan<byte> bytes);
 
-    /// <summary>Applies a command that has passed <see cref="Check"/>, if its caller has the permission. This is the only place where an entry's permissions
-    /// are checked.</summary>
+    /// <summary>Checks the caller's permissions and applies the command, which must have passed <see cref="Check"/>. This is the only place where an entry's
+    /// permissions are checked.</summary>
     /// <returns>The result for the proposer.</returns>
     internal abstract KvResult Apply(ReadOnlySpan<byte> bytes, AppliedEntry entry);
 }

@@ -35,7 +35,7 @@ internal static class CommandLayout
         return command;
     }
 
-    /// <summary>Checks the layout of a command that consists of this many numbers.</summary>
+    /// <summary>Checks that a command consists of exactly <c>count</c> numbers.</summary>
     /// <returns>The error, or null.</returns>
     internal static string? CheckNumbers(ReadOnlySpan<byte> bytes, int count, byte knownFlags = 0) =>
         bytes.Length == NumbersAt + (sizeof(long) * count) && (bytes[2] & ~knownFlags) == 0 && bytes[3] == 0
@@ -43,7 +43,7 @@ internal static class CommandLayout
             ? null
             : FormattableString.Invariant($"{bytes.Length} bytes with flags {bytes[2]} and condition {bytes[3]} are not a command of kind {bytes[0]}");
 
-    /// <summary>Reads a number of a command that has passed <see cref="CheckNumbers"/>.</summary>
+    /// <summary>Reads one number from a command that has passed <see cref="CheckNumbers"/>.</summary>
     internal static long NumberAt(ReadOnlySpan<byte> bytes, int position) =>
         BinaryPrimitives.ReadInt64LittleEndian(bytes[(NumbersAt + (sizeof(long) * position))..]);
 
@@ -55,7 +55,7 @@ internal static class CommandLayout
         target[3] = 0;
     }
 
-    /// <summary>Writes the first 16 bytes of a command that writes one key under a condition.</summary>
+    /// <summary>Writes the 16-byte header of a conditional single-key write.</summary>
     /// <exception cref="ArgumentException">The condition is not allowed in a command.</exception>
     internal static void WriteKeyWrite(Span<byte> target, byte kind, int keyBytes, KvCondition condition, byte flags)
     {

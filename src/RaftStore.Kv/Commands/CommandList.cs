@@ -2,7 +2,7 @@ using RaftStore.Kv.Commands.Transactions;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Every kind of command that this version knows.</summary>
+/// <summary>Every kind of command that this build supports.</summary>
 internal static class CommandList
 {
     private static readonly CommandKind?[] ByNumber = IndexByNumber(
@@ -48,7 +48,7 @@ internal static class CommandList
             : FormattableString.Invariant($"command kind {command[0]} is not known to this version");
     }
 
-    /// <summary>The kind of a command; null if this version does not know it, and for an empty command.</summary>
+    /// <summary>The kind of a command; null if the command is empty or its kind is unknown to this build.</summary>
     internal static CommandKind? Find(ReadOnlySpan<byte> command) => !command.IsEmpty && command[0] < ByNumber.Length ? ByNumber[command[0]] : null;
 
     private static CommandKind?[] IndexByNumber(CommandKind[] kinds)

@@ -3,7 +3,7 @@ namespace RaftStore.Kv.Commands;
 /// <summary>Rules for commands that wrap another command.</summary>
 internal static class CommandWrapping
 {
-    /// <summary>Checks that the inner command is a client request of a lower layer than the outer one. That bounds the nesting.</summary>
+    /// <summary>Checks that the inner command is a client request and has a lower layer than the outer command. This limits the nesting depth.</summary>
     /// <returns>The error, or null.</returns>
     internal static string? CheckInner(byte outerKind, ReadOnlySpan<byte> inner) =>
         CommandList.Find(inner) is { } kind && kind.Layer >= CommandList.Find([outerKind])!.Layer

@@ -4,7 +4,7 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Makes a revision the oldest readable one.</summary>
+/// <summary>Compacts history, so that the given revision becomes the oldest readable revision.</summary>
 /// <remarks>
 /// <code>
 ///  0  kind 4, format 1, flags 0, 0
@@ -38,7 +38,7 @@ public readonly ref struct CompactCommand : ICommand<CompactCommand>, IKvCommand
     public ReadOnlyMemory<byte> Encode() => Encode(Revision);
 
     /// <summary>Encodes the command.</summary>
-    /// <param name="revision">At least 0. Whether there is anything to compact is decided when the command is applied.</param>
+    /// <param name="revision">At least 0. The revision is compared with the store's history only when the command is applied.</param>
     /// <exception cref="ArgumentOutOfRangeException">The revision is negative.</exception>
     public static byte[] Encode(long revision)
     {

@@ -5,11 +5,11 @@ using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Deletes all keys of a range in one revision, or none if there are more than <see cref="KvLimits.MaxRangeKeys"/>.</summary>
-/// <remarks>If the previous items are wanted, the result has a part for each, or a <see cref="KvResult.Deferred"/>.
+/// <summary>Deletes all keys of a range in one revision. Deletes nothing if the range has more than <see cref="KvLimits.MaxRangeKeys"/> keys.</summary>
+/// <remarks>If the previous items are requested, the result has either one part per item or a <see cref="KvResult.Deferred"/>.
 /// <code>
 ///  0  kind 3, format 1, flags (bit 0: the range has an end, bit 1: the previous items are wanted in the result), 0
-///  4  u32  bytes of the start, which is inclusive; 0 for the first key there is
+///  4  u32  bytes of the start, which is inclusive; 0 to start at the first key
 ///  8  u32  bytes of the end, which is exclusive; 0 if there is none
 /// 12  the start
 ///     the end
@@ -108,7 +108,7 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
         KeyRange range = Range;
         long count = state.Versions.Count(range, ChangeId.Latest);
 
-        // Skip the limit in a transaction, which was checked against the state before it began. Its own puts may have added keys since.
+        // A transaction was checked against this limit before it began. Do not check again, because its own puts may have added keys.
         if (!entry.HasCheckedQuota && count > state.Limits.MaxRangeKeys)
         {
             return entry.Unchanged(KvStatus.RangeTooLarge);

@@ -5,9 +5,9 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Revokes expired leases and deletes their keys in one revision. It also forgets old results. Only the leader proposes it.</summary>
-/// <param name="Term">The leader's term. The first such command of a term only extends all leases, because no client could renew without a leader. So an old
-/// leader that returns from a pause expires nothing either.</param>
+/// <summary>Revokes expired leases and deletes their keys in one revision. Also evicts old idempotency results. Only the leader proposes it.</summary>
+/// <param name="Term">The leader's term. The first such command of a term only extends all leases, because clients could not renew them while there was no
+/// leader. This rule also stops an old leader from expiring leases after a pause.</param>
 /// <param name="Work">Stop after about this many leases and keys; from 1 to <see cref="MaxWork"/>.</param>
 /// <remarks>
 /// <code>
@@ -19,7 +19,7 @@ namespace RaftStore.Kv.Commands;
 /// </remarks>
 public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireLeasesCommand.MaxWork) : ICommand<ExpireLeasesCommand>, IKvCommand
 {
-    /// <summary>The most leases and keys that one entry processes. That takes a few milliseconds, during which other writes wait.</summary>
+    /// <summary>Maximum number of leases and keys that one entry processes. This much work blocks other writes for a few milliseconds.</summary>
     public const int MaxWork = 1000;
 
     private const int WorkAt = 16;
@@ -74,14 +74,14 @@ public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireL
         return entry.Unchanged(KvStatus.Done);
     }
 
-    /// <summary>Ends leases until none has expired, or until the work limit is reached. The leader then proposes another command for the rest.</summary>
+    /// <summary>Revokes expired leases, up to the work limit. If any remain, the leader proposes another command.</summary>
     private static IEnumerator Expire(AppliedEntry entry, long work)
     {
         KvState state = entry.State;
         int done = 0;
         while (done < work && state.Leases.TryFindExpired(state.ClusterTimeMs, out KvLease? ended))
         {
-            // A step that only reorders the expiry queue must not count as work, because a node that has loaded a snapshot does not take that step.
+            // Reordering the expiry queue must not count as work, because a node that has loaded a snapshot skips that step.
             if (ended is not null)
             {
                 done += 1 + ended.KeySet.Count;

@@ -4,8 +4,8 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Executes another command, but only if a lock is still held with this fencing token. So a holder that was paused, and lost the lock without
-/// noticing, cannot write any more.</summary>
+/// <summary>Executes another command, but only if a lock is still held with this fencing token. This rejects writes from a former holder that lost the lock
+/// without noticing, for example during a pause.</summary>
 /// <remarks>
 /// <code>
 ///  0  kind 15, format 1, flags 0, 0
@@ -36,7 +36,7 @@ public readonly ref struct FencedCommand : ICommand<FencedCommand>
 
     internal ReadOnlySpan<byte> Inner { get; }
 
-    /// <summary>Puts a fence around an encoded command.</summary>
+    /// <summary>Wraps an encoded command with a fencing token.</summary>
     /// <param name="name">The lock's name; see <see cref="LockClaim.IsName"/>.</param>
     /// <param name="token">The holder's token; above 0.</param>
     public static ReadOnlyMemory<byte> Encode(string name, long token, ReadOnlySpan<byte> command)

@@ -18,7 +18,7 @@ namespace RaftStore.Kv.Commands;
 /// </remarks>
 public readonly record struct GrantLeaseCommand(long Id, long TtlMs, bool IsSession = false) : ICommand<GrantLeaseCommand>, IKvCommand
 {
-    /// <summary>An entry creates fewer leases than this. Its lease ids start at its index times this number, so they are unlikely to be in use.</summary>
+    /// <summary>Each entry creates fewer leases than this. New lease ids start at the entry's index times this number, which makes collisions rare.</summary>
     internal const int IdsPerEntry = 1024;
 
     private const byte SessionFlag = 1;

@@ -3,18 +3,18 @@ using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>A command, read in place: its spans point into the entry's bytes. Each kind has its own file with its encoding, its checks and its effect;
-/// <see cref="CommandList"/> lists them.</summary>
+/// <summary>A command that is decoded in place: its spans point into the entry's bytes. Each kind of command has one file with its encoding, validation and
+/// effect. <see cref="CommandList"/> lists all kinds.</summary>
 internal interface ICommand<TSelf>
     where TSelf : struct, ICommand<TSelf>, allows ref struct
 {
     /// <summary>The first byte of the command. Logs keep this number forever, so it is never reused for another command.</summary>
     static abstract byte Kind { get; }
 
-    /// <summary>True if the command can make the store larger: it is refused while disks are full or memory is short.</summary>
+    /// <summary>True if the command can make the store larger. Such commands are refused while disks are full or memory is low.</summary>
     static virtual bool MayGrow(ReadOnlySpan<byte> bytes) => true;
 
-    /// <summary>True if the command can cost far more than its length: it touches many keys, or copies a stored value.</summary>
+    /// <summary>True if the command can cost far more than its size suggests, because it touches many keys or copies a stored value.</summary>
     static virtual bool MayBeExpensive(ReadOnlySpan<byte> bytes) => false;
 
     /// <summary>True if the command can be an operation of a transaction.</summary>
@@ -26,15 +26,15 @@ internal interface ICommand<TSelf>
     /// <summary>True if clients may send the command. False if only the leader proposes it, or if it only occurs in a transaction.</summary>
     static virtual bool IsRequest => true;
 
-    /// <summary>Decodes a command of known kind and format. All remaining bytes must be valid, with none left over. Lengths are not checked against the active
-    /// limits here.</summary>
+    /// <summary>Decodes a command of known kind and format. The rest of the input must be valid and have no trailing bytes. Lengths are not checked against the
+    /// active limits here.</summary>
     /// <returns>The error, or null.</returns>
     static abstract string? Read(ReadOnlySpan<byte> bytes, out TSelf command);
 
     /// <summary>Returns the same error as <see cref="Read"/>. A command overrides this method if it has a cheaper check.</summary>
     static virtual string? Check(ReadOnlySpan<byte> bytes) => TSelf.Read(bytes, out _);
 
-    /// <summary>Whether a caller may send the command. The check covers everything that the result reveals, and branches that are not taken.</summary>
+    /// <summary>Whether a caller may send the command. The check covers all data in the result, and all branches, even those not taken.</summary>
     /// <param name="permissions">The caller's permissions. The method is not called if they are unrestricted.</param>
     /// <param name="state">The state to be changed. Null before the command is in the log; checks that depend on the state then pass.</param>
     bool IsAllowed(AccountPermissions permissions, KvState? state);

@@ -1,7 +1,7 @@
 namespace RaftStore.Kv.Commands;
 
-/// <summary>A command to propose, with its conditions. Services and the leader's background jobs take these objects; only the commands know their
-/// bytes.</summary>
+/// <summary>A command to propose, with its conditions. Services and the leader's background jobs pass these objects around without knowing their
+/// encoding.</summary>
 public interface IKvCommand
 {
     /// <summary>False if one of the command's keys is empty or longer than <see cref="HardLimits.MaxKeyBytes"/>.</summary>

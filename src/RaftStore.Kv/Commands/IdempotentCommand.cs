@@ -5,8 +5,8 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Executes another command, unless the same account has sent one with this key in the last <see cref="RememberedMs"/>: then its result is returned
-/// again. So a client can safely repeat a write whose outcome it does not know.</summary>
+/// <summary>Executes another command at most once. If the same account has used this idempotency key within <see cref="RememberedMs"/>, the stored result is
+/// returned instead. A client can therefore safely retry a write whose outcome is unknown.</summary>
 /// <remarks>
 /// <code>
 ///  0  kind 16, format 1, flags (1: a sequence number follows the key), 0
@@ -52,7 +52,7 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
     public static bool IsKey(string text) => IdempotencyKey.IsValid(text);
 
     /// <summary>Wraps an encoded command with an idempotency key.</summary>
-    /// <param name="acknowledged">For a session key: the client has received all results up to this sequence number, which is below the key's; or 0.</param>
+    /// <param name="acknowledged">For a session key: the client has all results up to this sequence number; 0 for none. Must be below the key's number.</param>
     public static ReadOnlyMemory<byte> Encode(string key, ReadOnlySpan<byte> command, long acknowledged = 0)
     {
         byte[] idempotent = [.. new byte[HeaderBytes], .. Encoding.ASCII.GetBytes(key), .. new byte[acknowledged > 0 ? sizeof(long) : 0], .. command];
@@ -76,7 +76,7 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
     static string? ICommand<IdempotentCommand>.Read(ReadOnlySpan<byte> bytes, out IdempotentCommand command) =>
         TryRead(bytes, out command) ? CommandWrapping.CheckInner(bytes[0], command.Inner) : "an idempotency key is malformed";
 
-    /// <remarks>A remembered result reveals as much as a new one, so it needs the same permissions.</remarks>
+    /// <remarks>Returning a stored result reveals the same data as executing the command, so it needs the same permissions.</remarks>
     bool ICommand<IdempotentCommand>.IsAllowed(AccountPermissions permissions, KvState? state)
         => permissions.IsAuthenticated && (state is { Rules: < RulesVersion.V2 } || KvCommand.IsAllowed(Inner, permissions));
 
@@ -89,7 +89,7 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
         long forgottenMs = state.ClusterTimeMs - RememberedMs;
         state.Results.ForgetUpTo(forgottenMs);
 
-        // Look up the result before checking the session: the lookup discards an expired result, which settles that result's session key.
+        // Look up the result before checking the session. If the result has expired, the lookup evicts it and settles its session key.
         IdempotencyKey key = new(state.Rules >= RulesVersion.V2 ? state.Account : 0, Key);
         RememberedResult? found = state.Results.Find(key, forgottenMs);
         if (found is null && key.Account != 0 && state.Results.Find(key with { Account = 0 }, forgottenMs) is { } old && old.Digest == digest)

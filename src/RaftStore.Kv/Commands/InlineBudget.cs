@@ -2,19 +2,19 @@ using RaftStore.Kv.Mvcc;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Limits the range items that one result holds inline, because every node computes the result, and may forward or remember it. For a larger range,
-/// the result holds only the query (<see cref="KvResult.Deferred"/>), and the responding node runs that query on its own history.</summary>
-/// <param name="Keys">How many live keys may be looked at.</param>
+/// <summary>Limits the range items that one result holds inline. Results must stay small, because every node computes them and may forward or store them. For a
+/// larger range, the result holds only the query (<see cref="KvResult.Deferred"/>), and the responding node runs that query on its own history.</summary>
+/// <param name="Keys">Maximum number of live keys to scan.</param>
 /// <param name="Bytes">How many bytes the items may take in the result.</param>
 internal record struct InlineBudget(long Keys, long Bytes)
 {
-    /// <summary>The default budget takes a fraction of a millisecond to read, and is small enough for a queued response to hold.</summary>
+    /// <summary>The default budget. Reading this much takes under a millisecond, and the items are small enough to keep in a queued response.</summary>
     internal static readonly InlineBudget Default = new(1000, 64 << 10);
 
     /// <summary>The budget before rules version 3. Those rules refuse a range that is too large instead of deferring the read.</summary>
     internal static readonly InlineBudget Unlimited = new(long.MaxValue, long.MaxValue);
 
-    /// <summary>Reads a range, and takes its cost from the budget. The decision depends only on the replicated state.</summary>
+    /// <summary>Reads a range and charges its cost to the budget. Whether the read is deferred depends only on the replicated state.</summary>
     /// <param name="asOf">The present state.</param>
     /// <param name="last">The last change in that state. A deferred read refers to this change.</param>
     /// <returns>A result as <see cref="ReadRangeCommand"/> describes it.</returns>

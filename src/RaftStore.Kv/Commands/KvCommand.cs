@@ -3,7 +3,7 @@ using RaftStore.Kv.Commands.Transactions;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Checks for encoded commands of any kind. Each kind has a type of its own that encodes it, such as <see cref="PutCommand"/> and
+/// <summary>Validates and inspects encoded commands of any kind. To encode a command, use its own type, such as <see cref="PutCommand"/> or
 /// <see cref="DeleteCommand"/>.</summary>
 public static class KvCommand
 {
@@ -14,13 +14,13 @@ public static class KvCommand
     /// <returns>Null if <see cref="Store.KvStore.Apply"/> can execute it.</returns>
     public static string? Check(ReadOnlySpan<byte> command) => CommandList.Check(command);
 
-    /// <summary>Returns why a command from another node must not be proposed: either it is malformed and would stop every node once committed, or clients are
-    /// not allowed to send this kind of command.</summary>
-    /// <returns>Null if the command may be proposed.</returns>
+    /// <summary>Validates a command that another node forwarded. A malformed command is rejected because it would stop every node once committed. Commands that
+    /// clients may not send are also rejected.</summary>
+    /// <returns>The error, or null if the command may be proposed.</returns>
     public static string? CheckRequest(ReadOnlySpan<byte> command) =>
         Check(command) ?? (CommandList.Find(command)!.IsRequest ? null : FormattableString.Invariant($"command kind {command[0]} cannot come from a client"));
 
-    /// <summary>The rules that must be in force before a command is proposed, because older builds cannot read it or its result.</summary>
+    /// <summary>The minimum rules version for proposing a command. Builds older than that version cannot read the command or its result.</summary>
     /// <param name="command">A command that has passed <see cref="Check"/>, and contains no other command.</param>
     public static RulesVersion RulesFor(ReadOnlySpan<byte> command) =>
         (CommandLayout.TryRead(command, out TransactionCommand transaction) && transaction.NeedsV4)
@@ -32,7 +32,7 @@ public static class KvCommand
     public static bool IsAllowed(ReadOnlySpan<byte> command, AccountPermissions permissions) =>
         CommandList.Find(command)!.IsAllowed(command, permissions, state: null);
 
-    /// <summary>One line for operators, such as <c>Put jobs/7</c>: the command's kind and its first keys, percent-encoded. Never a value.</summary>
+    /// <summary>Describes a command in one line, such as <c>Put jobs/7</c>: its kind and its first keys, percent-encoded. Values are never included.</summary>
     public static string Describe(ReadOnlySpan<byte> command)
     {
         if (Check(command) is { } error)

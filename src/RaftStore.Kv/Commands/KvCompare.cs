@@ -2,10 +2,10 @@ using RaftStore.Kv.Mvcc;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>What a comparison looks at. A key that does not exist has 0 for each number, and no value.</summary>
+/// <summary>The field that a comparison tests. For a missing key, all numeric fields are 0 and there is no value.</summary>
 public enum KvCompareTarget : byte
 {
-    /// <summary>How often the key was written since its creation.</summary>
+    /// <summary>The number of writes to the key since its creation.</summary>
     Version = 0,
 
     /// <summary>The revision that created the key.</summary>
@@ -130,7 +130,7 @@ public readonly record struct KvCompare(
         return true;
     }
 
-    /// <summary>Whether the comparison holds for one key. For a range, it must hold for every key; an empty range is compared like a missing key.</summary>
+    /// <summary>Whether the comparison holds for one key. A range comparison must hold for every key; an empty range counts as a missing key.</summary>
     /// <param name="live">The key's version; the default value if the key does not exist.</param>
     internal bool Holds(in KvItemSpan live)
     {

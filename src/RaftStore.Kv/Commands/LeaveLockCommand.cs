@@ -4,11 +4,11 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Cancels a request's claim on a lock, unless a later request has asked for the same claim.</summary>
+/// <summary>Cancels a request's claim on a lock, unless a later request has taken over the claim.</summary>
 /// <param name="Lease">The claim's lease.</param>
 /// <param name="Ticket">The request's ticket; see <see cref="AcquireLockCommand"/>.</param>
-/// <param name="Releases">True to end the claim even if it has acquired the lock meanwhile, because no client has its token.</param>
-/// <remarks>If the claim continues because it holds the lock, the result's <see cref="KvResult.Version"/> is its token.
+/// <param name="Releases">True to end the claim even if it now holds the lock. Use this when no client has received the token.</param>
+/// <remarks>If the claim is kept because it holds the lock, the result's <see cref="KvResult.Version"/> is the fencing token.
 /// <code>
 ///  0  kind 13, format 1, flags 0, 0
 ///  4  u32  how many numbers follow

@@ -6,7 +6,7 @@ namespace RaftStore.Kv.Commands;
 /// <summary>Helpers that the lock commands share.</summary>
 internal static class LockName
 {
-    /// <summary>Reads the name that follows a command's header; its length is at offset 4.</summary>
+    /// <summary>Reads the lock name that follows a command's header. The name's length is at offset 4.</summary>
     /// <param name="rest">What follows the name.</param>
     /// <returns>False if there is no valid name.</returns>
     internal static bool TryRead(ReadOnlySpan<byte> command, int headerBytes, out string name, out ReadOnlySpan<byte> rest)
@@ -25,7 +25,7 @@ internal static class LockName
         return Utf8.IsValid(text) && LockClaim.IsName(name);
     }
 
-    /// <summary>The holder of a lock as an item of a result: the lock's name, and the owner as the value.</summary>
+    /// <summary>Describes a lock's holder as a result item. The key is the lock's name, and the value is the owner.</summary>
     internal static KvItem Describe(LockClaim holder) =>
         new(Encoding.UTF8.GetBytes(holder.Name), Encoding.UTF8.GetBytes(holder.Owner), holder.Token, holder.Token, 1, holder.Lease);
 }

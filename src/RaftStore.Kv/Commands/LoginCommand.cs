@@ -4,9 +4,9 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Remembers a login. A node proposes it for the cluster, after it has checked the password.</summary>
+/// <summary>Records a login. A node checks the password, then proposes this command under the cluster's own account.</summary>
 /// <param name="Login">The login.</param>
-/// <param name="NowMs">The time, in milliseconds since 1970. Logins that have expired by then are forgotten.</param>
+/// <param name="NowMs">The time, in milliseconds since 1970. Logins that have expired by then are removed.</param>
 /// <remarks>
 /// <code>
 ///  0  kind 18, format 1, flags 0, 0

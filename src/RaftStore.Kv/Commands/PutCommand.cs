@@ -9,7 +9,7 @@ namespace RaftStore.Kv.Commands;
 /// <remarks>
 /// <code>
 ///  0  kind 1, format 1, flags (bit 0: the previous item is wanted in the result, 1 and 2: the lease, see
-///     <see cref="PutLeaseKind"/>, 3: the value stays), condition
+///     <see cref="PutLeaseKind"/>, 3: keep the value), condition
 ///  4  u32  bytes of the key, at least 1
 ///  8  i64  the condition's revision; 0 unless the condition is "mod revision is"
 /// 16  u32  bytes of the value
@@ -58,10 +58,10 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     /// <inheritdoc/>
     public int ValueBytes => Value.Length;
 
-    /// <summary>What the put adds to the store's size.</summary>
+    /// <summary>The number of bytes that the put adds to the store.</summary>
     internal int StoredBytes(VersionedKey was) => Key.Length + ValueFor(was).Length + (Lease.IsNew ? LeasesView.StoredBytesEach : 0);
 
-    /// <summary>Roughly how much the put raises <see cref="KvState.LiveBytes"/> since rules version 3. A lease holds a second copy of its keys.</summary>
+    /// <summary>The approximate increase in <see cref="KvState.LiveBytes"/> (rules version 3 and later). A lease holds a second copy of its keys.</summary>
     internal int GrowthBytes(VersionedKey was) => StoredBytes(was) - (was.Live?.StoredBytes ?? -KvLimits.VersionOverheadBytes)
         + (Lease.Kind is PutLeaseKind.New or PutLeaseKind.Existing && (was.Live?.Stamp.Lease ?? 0) == 0 ? Key.Length : 0);
 
@@ -108,7 +108,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     /// <summary>How many bytes of a put come before its value.</summary>
     public static int PrefixBytes(int keyBytes, PutLease lease = default) => HeaderBytes + lease.EncodedBytes + keyBytes;
 
-    /// <summary>Writes everything that comes before the value, which must follow directly.</summary>
+    /// <summary>Writes the part of the command that precedes the value. The caller must place the value directly after it.</summary>
     /// <returns>The number of bytes written; see <see cref="PrefixBytes"/>.</returns>
     /// <exception cref="ArgumentException">The key, the value's length, the condition or the lease is not allowed in a command, or <paramref name="target"/>
     /// is too short.</exception>

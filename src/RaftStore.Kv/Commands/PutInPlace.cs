@@ -1,7 +1,7 @@
 namespace RaftStore.Kv.Commands;
 
-/// <summary>A put whose value is in a buffer with free space in front of it for the rest of the command. Encoding fills in that space, so the value is not
-/// copied.</summary>
+/// <summary>A put that is encoded without copying its value. The value's buffer reserves space in front of the value, and encoding writes the rest of the
+/// command there.</summary>
 /// <remarks>In the log, this is an ordinary <see cref="PutCommand"/>. Only the way it is encoded differs.</remarks>
 public readonly ref struct PutInPlace : IKvCommand
 {
@@ -12,7 +12,7 @@ public readonly ref struct PutInPlace : IKvCommand
     private readonly PutLease _lease;
 
     /// <summary>Creates a put.</summary>
-    /// <param name="command">A buffer with free space of <see cref="PutCommand.PrefixBytes"/>, followed by the value. The command owns the buffer until the
+    /// <param name="command">A buffer that holds <see cref="PutCommand.PrefixBytes"/> free bytes, followed by the value. The command owns the buffer until the
     /// command is applied or refused.</param>
     /// <param name="key">The key.</param>
     /// <param name="condition">The condition for the put.</param>

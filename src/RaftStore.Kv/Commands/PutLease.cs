@@ -48,8 +48,8 @@ public readonly record struct PutLease
     /// <summary>True if the key moves to an existing lease.</summary>
     internal bool IsMove(VersionedKey was) => Kind == PutLeaseKind.Existing && was.Live?.Stamp.Lease != Number;
 
-    /// <summary>Whether the caller may attach a key to this lease. The caller must be allowed to renew the lease, because the new key could stop other users
-    /// from renewing it.</summary>
+    /// <summary>Whether the caller may attach a key to this lease. This requires permission to renew the lease. Otherwise a caller could block renewals by
+    /// attaching a key that the lease's users may not write.</summary>
     internal bool IsAllowed(AccountPermissions permissions, KvState state) =>
         Kind != PutLeaseKind.Existing || state.MayControlLease(Number, permissions);
 
@@ -77,7 +77,7 @@ public readonly record struct PutLease
     internal int More(LeaseTable leases, long account, VersionedKey was) =>
         IsNew && !(leases.Find(was.Live?.Stamp.Lease ?? 0) is { IsSingleKey: true } old && old.Owner == account) ? 1 : 0;
 
-    /// <summary>Returns the id of the key's lease after the put, or 0 for none. A new lease is created first.</summary>
+    /// <summary>Returns the id of the key's lease after the put, or 0 for none. Creates the lease if the put asks for a new one.</summary>
     internal long Take(KvState state, VersionedKey was) => Kind switch
     {
         PutLeaseKind.New => GrantLeaseCommand.Grant(state, id: 0, Number, isSingleKey: true).Id,
@@ -89,7 +89,7 @@ public readonly record struct PutLease
 /// <summary>How a put command specifies its key's lease.</summary>
 internal enum PutLeaseKind
 {
-    /// <summary>None.</summary>
+    /// <summary>No lease.</summary>
     None = 0,
 
     /// <summary>An existing lease.</summary>

@@ -4,7 +4,7 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Releases a lock to the next claim in its queue, and deletes the keys of the holder's lease.</summary>
+/// <summary>Releases a lock and deletes the keys of the holder's lease. The next claim in the queue gets the lock.</summary>
 /// <param name="Name">The lock's name.</param>
 /// <param name="Token">The holder's token.</param>
 /// <remarks>

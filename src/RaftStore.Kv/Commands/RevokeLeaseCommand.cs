@@ -60,8 +60,8 @@ public readonly record struct RevokeLeaseCommand(long Id) : ICommand<RevokeLease
         return new KvResult(KvStatus.Done, state.Revision, 0, lease.KeySet.Count, null);
     }
 
-    /// <summary>Removes a lease, deletes its keys in byte order, and gives its lock to the next claim. It pauses after each key.</summary>
-    /// <param name="hasExpired">True if the lease expired. Watch events report that.</param>
+    /// <summary>Removes a lease, deletes its keys in byte order, and passes its lock to the next claim. Yields after each key.</summary>
+    /// <param name="hasExpired">True if the lease expired. Watch events report the expiry.</param>
     internal static IEnumerator End(AppliedEntry entry, KvLease lease, bool hasExpired)
     {
         KvState state = entry.State;

@@ -3,8 +3,8 @@ using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Changes one or more of the cluster's settings atomically. It creates no revision and takes effect with the next entry. If the new limits are
-/// exceeded, by history for example, the excess is dropped gradually, as usual.</summary>
+/// <summary>Changes one or more of the cluster's settings atomically. The change creates no revision and takes effect with the next entry. If history exceeds
+/// the new limits, the excess is dropped gradually, as usual.</summary>
 /// <remarks>
 /// <code>
 ///  0  kind 5, format 1, flags 0, condition 0
@@ -24,7 +24,7 @@ public readonly ref struct SettingsCommand : ICommand<SettingsCommand>, IKvComma
 
     private const int ChangeBytes = 12;
 
-    /// <summary>Makes a command with these changes, in any order.</summary>
+    /// <summary>Creates a command from these changes, which may be in any order.</summary>
     /// <exception cref="ArgumentException">There is no change, a setting occurs twice, or a value is out of range.</exception>
     public SettingsCommand(IReadOnlyCollection<KvSettingChange> changes)
         : this(Encode(changes).AsSpan(HeaderBytes))
@@ -76,7 +76,7 @@ public readonly ref struct SettingsCommand : ICommand<SettingsCommand>, IKvComma
 
     static string? ICommand<SettingsCommand>.Read(ReadOnlySpan<byte> bytes, out SettingsCommand command) => Read(bytes, out command);
 
-    /// <remarks>The leader proposes an automatic setting without an account. No API lets a client change an automatic setting.</remarks>
+    /// <remarks>The leader changes automatic settings anonymously. No API lets a client change an automatic setting.</remarks>
     bool ICommand<SettingsCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => permissions.Admin.HasFlag(AdminPermissions.Settings)
         || (Changes.Length == ChangeBytes && KvSetting.Find(ReadChange(Changes).Id)!.IsAutomatic);
 

@@ -1,4 +1,4 @@
 namespace RaftStore.Kv.Commands;
 
-/// <summary>This version cannot apply an entry's command. The node must stop, or its state would diverge from the other nodes.</summary>
+/// <summary>This build cannot apply an entry's command. The node must stop, or its state would diverge from the other nodes.</summary>
 public sealed class UnknownCommandException(string message) : Exception(message);

@@ -4,7 +4,7 @@ using RaftStore.Kv.State;
 namespace RaftStore.Kv.Commands;
 
 /// <summary>Raises the <see cref="RulesVersion"/> for all later entries. The leader proposes it once every member supports that version.</summary>
-/// <param name="Version">Above <see cref="RulesVersion.V1"/>. A version that is not above the one in force changes nothing.</param>
+/// <param name="Version">Above <see cref="RulesVersion.V1"/>. The command has no effect unless this is above the active version.</param>
 /// <remarks>
 /// <code>
 ///  0  kind 20, format 1, flags 0, 0

@@ -2,8 +2,8 @@ namespace RaftStore.Kv.Memory;
 
 /// <summary>Log-structured memory for records of any length (Rumble, Kejriwal and Ousterhout, FAST 2014). Not thread-safe.</summary>
 /// <remarks>Records are appended to segments. A segment goes back to the operating system once all its records are free. To empty a sparse segment, the owner
-/// moves the records that <see cref="NextToMove"/> names. So the waste is bounded however the lengths of records change.
-/// <para>A record is an i32 length, inverted once it is free, and that many bytes. Its address is the segment's number and the offset in it.</para></remarks>
+/// moves the records that <see cref="NextToMove"/> returns. This bounds fragmentation for any mix of record sizes.
+/// <para>A record is an i32 length, then the data. Freeing inverts the length. An address consists of a segment number and an offset.</para></remarks>
 /// <param name="segmentBytes">The size of a segment, at most <see cref="DefaultSegmentBytes"/>. A record above 1/8 of this gets its own segment.</param>
 internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDisposable
 {
@@ -18,7 +18,7 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
     private readonly List<Segment?> _segments = [];
     private readonly Stack<int> _freeNumbers = new();
 
-    // Moved records are old and likely to stay. They get their own segment, which therefore seldom needs cleaning.
+    // Moved records tend to be long-lived. They go into a separate segment, which then rarely needs cleaning.
     private Segment? _headForNew;
     private Segment? _headForMoved;
     private Segment? _emptying;

@@ -4,10 +4,10 @@ using System.Runtime.Intrinsics.X86;
 
 namespace RaftStore.Kv.Memory;
 
-/// <summary>A block of memory outside the garbage-collected heap. It is the state machine's only unsafe code: every access is checked against the block's
-/// bounds, and a disposed block has length 0.</summary>
-/// <remarks>On Linux it is an anonymous mapping, because <c>munmap</c> gives memory back at once, and <c>free</c> may keep it. A page becomes resident when it
-/// is first written.</remarks>
+/// <summary>A block of memory outside the garbage-collected heap. This class is the state machine's only unsafe code. Every access is bounds-checked, and a
+/// disposed block has length 0.</summary>
+/// <remarks>On Linux the block is an anonymous mapping, because <c>munmap</c> releases memory at once, whereas <c>free</c> may keep it. A page becomes resident
+/// when it is first written.</remarks>
 internal sealed unsafe partial class NativeSegment : IDisposable
 {
     private const int ReadWrite = 0x1 | 0x2;

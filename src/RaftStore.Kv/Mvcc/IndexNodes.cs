@@ -3,13 +3,13 @@ using RaftStore.Kv.Memory;
 
 namespace RaftStore.Kv.Mvcc;
 
-/// <summary>Whether a version is its key's newest.</summary>
+/// <summary>Whether a version is live, a tombstone, or superseded.</summary>
 internal enum SlotState
 {
     /// <summary>The newest version is a tombstone.</summary>
     Deleted,
 
-    /// <summary>The newest version of a key that exists.</summary>
+    /// <summary>The newest version of an existing key.</summary>
     Live,
 
     /// <summary>A newer version follows.</summary>
@@ -32,7 +32,7 @@ internal readonly struct Slot(long address, SlotState state)
 /// <summary>A node of <see cref="VersionIndex"/>.</summary>
 internal abstract class IndexNode
 {
-    /// <summary>The most slots of a leaf, or children of an inner node.</summary>
+    /// <summary>Maximum number of slots in a leaf, or of children in an inner node.</summary>
     internal const int Capacity = 128;
 
     /// <summary>The approximate offset at which this class's fields end within the object, in bytes.</summary>
@@ -70,7 +70,7 @@ internal abstract class IndexNode
     internal abstract void PrefetchParts();
 }
 
-/// <summary>A leaf: slots in order, with no reference that the garbage collector would have to follow.</summary>
+/// <summary>A leaf of sorted slots. The slots hold no object references, so the garbage collector does not scan them.</summary>
 internal sealed class LeafNode : IndexNode
 {
     /// <summary>The memory of a leaf in bytes, including its separator and its entry in the parent.</summary>
@@ -130,7 +130,7 @@ internal sealed class InnerNode : IndexNode
 
     internal List<IndexNode> Children { get; } = [];
 
-    /// <summary>A separator is usually the shortest prefix that separates two keys. Within one key's versions, it is the whole key and a change id.</summary>
+    /// <summary>A separator is usually the shortest prefix that separates two keys. Between two versions of one key, it is the key plus a change id.</summary>
     internal List<(byte[] Key, ChangeId Id)> Separators { get; } = [];
 
     internal override void PrefetchParts()
@@ -169,7 +169,7 @@ internal sealed class InnerNode : IndexNode
 /// <summary>A position in the index: before a slot, or at the end of a leaf. Valid until a slot is added or removed.</summary>
 internal readonly record struct IndexCursor(LeafNode Leaf, int Position)
 {
-    /// <summary>The same position, moved to the start of the next leaf if it is at the end of a leaf other than the last.</summary>
+    /// <summary>The equivalent position in which the end of a leaf becomes the start of the next leaf, if there is one.</summary>
     internal IndexCursor Normalized => Position == Leaf.Count && Leaf.Next is { } next ? new(next, 0) : this;
 
     /// <summary>False at the end of a leaf.</summary>

@@ -3,15 +3,15 @@ using RaftStore.Kv.Memory;
 
 namespace RaftStore.Kv.Mvcc;
 
-/// <summary>Abbreviated keys for the entries of one node: their common prefix, and the next four bytes of each (Graefe and Larson, "B-tree indexes and CPU
-/// caches", ICDE 2001). A search reads a whole key, which costs a cache miss, only if the abbreviations are equal.</summary>
+/// <summary>Abbreviated keys for the entries of one node: their common prefix, and the next four bytes of each key, called its head (Graefe and Larson, "B-tree
+/// indexes and CPU caches", ICDE 2001). Reading a whole key costs a cache miss, so a search does that only if the heads are equal.</summary>
 internal struct KeyHeads()
 {
     private byte[] _prefix = [];
     private int _count;
     private HeadArray _heads;
 
-    /// <summary>True if all heads begin with the same two bytes, which then belong in the prefix.</summary>
+    /// <summary>True if all heads begin with the same two bytes, so the prefix could be longer.</summary>
     internal readonly bool IsPrefixTooShort => (_heads[0] ^ _heads[_count - 1]) <= ushort.MaxValue;
 
     /// <summary>The entries that need a full comparison with the key. Earlier entries are smaller than the key, and later entries are larger.</summary>
@@ -54,7 +54,7 @@ internal struct KeyHeads()
         return true;
     }
 
-    /// <summary>Moves the entries from a position on to an empty node.</summary>
+    /// <summary>Moves the entries at and after a position into an empty node.</summary>
     internal void Split(int position, ref KeyHeads right)
     {
         _heads[position.._count].CopyTo(right._heads);

@@ -4,7 +4,7 @@ namespace RaftStore.Kv.Mvcc;
 
 /// <summary>The position of a change in history, like etcd's main and sub revision. A read "as of" a change sees it and all earlier changes.</summary>
 /// <param name="Revision">The revision that made the change.</param>
-/// <param name="Ordinal">The change's number within its revision, from 0. Always 0 before rules version 3, which order a revision by key.</param>
+/// <param name="Ordinal">The change's number within its revision, from 0. Before rules version 3, it is 0 and changes are ordered by key.</param>
 internal readonly record struct ChangeId(long Revision, int Ordinal) : IComparable<ChangeId>
 {
     /// <summary>An id that sorts after every change.</summary>
@@ -23,19 +23,19 @@ internal readonly record struct ChangeId(long Revision, int Ordinal) : IComparab
 /// <param name="CreateRevision">The revision that created the key; 0 in a tombstone.</param>
 /// <param name="ModRevision">The revision that created this version.</param>
 /// <param name="Version">1 for the first version of a key since its creation; 0 marks a tombstone.</param>
-/// <param name="Lease">The lease that the key is attached to, or whose expiry deleted it; 0 for none.</param>
-/// <param name="ClusterTimeMs">Cluster time of the entry that created this version. The age of history is counted from it.</param>
+/// <param name="Lease">The key's lease; 0 for none. In a tombstone: the lease that expired and deleted the key.</param>
+/// <param name="ClusterTimeMs">Cluster time of the entry that created this version. Used to compute the age of history.</param>
 /// <param name="Ordinal">See <see cref="ChangeId"/>.</param>
 internal readonly record struct VersionStamp(long CreateRevision, long ModRevision, long Version, long Lease, long ClusterTimeMs, int Ordinal = 0)
 {
     internal ChangeId Id => new(ModRevision, Ordinal);
 
-    /// <summary>True if the key was deleted here.</summary>
+    /// <summary>True if this version marks the key's deletion.</summary>
     internal bool IsTombstone => Version == 0;
 }
 
-/// <summary>A version of a key, or the tombstone that marks its deletion, as a record in the arena. Valid until memory is next reclaimed: for the apply thread
-/// during one entry, for a reader while it holds the read lock.</summary>
+/// <summary>An arena record that holds a version of a key, or a tombstone. Valid until memory is next reclaimed. The apply thread may keep it until the entry
+/// ends, and a reader may keep it while holding the read lock.</summary>
 /// <remarks>
 /// <code>
 /// 0  u24  bytes of the key, 0 in a tombstone; the top bit is set if the value is compressed
@@ -43,7 +43,7 @@ internal readonly record struct VersionStamp(long CreateRevision, long ModRevisi
 /// 4  varints: mod revision, ordinal, cluster time, version, mod revision - create revision (0 in a tombstone), lease
 ///    the key and the value; in a tombstone, the i64 address of the version that it deletes
 /// </code>
-/// A tombstone shares the deleted version's key, so deleting takes little memory however long the key is. Both are reclaimed together.
+/// A tombstone shares the deleted version's key, so it is small even for a long key. The two records are reclaimed together.
 /// </remarks>
 internal readonly struct KeyVersion
 {

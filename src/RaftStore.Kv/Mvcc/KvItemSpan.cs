@@ -1,6 +1,6 @@
 namespace RaftStore.Kv.Mvcc;
 
-/// <summary>Inspects an item in the store's memory. It runs under the store's read lock, so it must be quick, and must not read the store itself.</summary>
+/// <summary>Inspects an item in the store's memory. The visitor runs under the store's read lock, so it must be fast and must not call the store.</summary>
 /// <returns>False to stop before this item.</returns>
 public delegate bool ItemVisitor(in KvItemSpan item);
 
@@ -11,7 +11,7 @@ public readonly ref struct KvItemSpan
     private readonly int _keyBytes;
     private readonly bool _isCompressed;
 
-    /// <param name="stored">The key, directly followed by the value or its <see cref="ValueCompression"/>.</param>
+    /// <param name="stored">The key, directly followed by the value, which may be compressed; see <see cref="ValueCompression"/>.</param>
     internal KvItemSpan(ReadOnlySpan<byte> stored, int keyBytes, scoped in VersionStamp stamp, bool isCompressed = false)
     {
         _stored = stored;
@@ -39,7 +39,7 @@ public readonly ref struct KvItemSpan
     /// <summary>The revision that created this version.</summary>
     public long ModRevision => Stamp.ModRevision;
 
-    /// <summary>How often the key was written since its creation; 0 after a deletion.</summary>
+    /// <summary>The number of writes to the key since its creation; 0 after a deletion.</summary>
     public long Version => Stamp.Version;
 
     /// <summary>The key's lease, or the lease whose expiry deleted the key; 0 for none.</summary>

@@ -4,7 +4,7 @@ namespace RaftStore.Kv.Mvcc;
 /// <remarks>Every method throws <see cref="RevisionCompactedException"/> if the versions to read have been reclaimed.</remarks>
 public sealed class RangeCursor
 {
-    /// <summary>What an item takes in memory while it is sorted, besides its key and value, in bytes.</summary>
+    /// <summary>The memory overhead of each item during sorting, in bytes.</summary>
     private const int SortedItemBytes = 128;
 
     private readonly VersionStore _store;
@@ -14,7 +14,7 @@ public sealed class RangeCursor
     private List<(byte[] KeyAndValue, int KeyBytes, VersionStamp Stamp)>? _sorted;
     private int _taken;
 
-    /// <param name="asOf">The change as of which to read if the query names no revision.</param>
+    /// <param name="asOf">The point in history to read at, unless the query specifies a revision.</param>
     /// <param name="onProgress">Called before each batch of keys; null for the apply thread.</param>
     internal RangeCursor(VersionStore store, RangeQuery query, ChangeId asOf, Action? onProgress = null)
     {
@@ -42,7 +42,7 @@ public sealed class RangeCursor
     /// <summary>The number of keys in the range, ignoring the query's limit and filters.</summary>
     public long Count() => _store.Count(Query.Range, _asOf);
 
-    /// <summary>The most memory that sorting will hold, in bytes; 0 for key order. For any other order, this method reads the range once.</summary>
+    /// <summary>The peak memory needed for sorting, in bytes; 0 for key order. For any other order, this method reads the range once.</summary>
     public long MeasureSorting()
     {
         if (!IsSorted)
@@ -89,7 +89,7 @@ public sealed class RangeCursor
     /// <summary>Goes back to the first item.</summary>
     public void Reset() => (_scan, _taken, More) = (BeginScan(), 0, false);
 
-    /// <summary>Copies the remaining items while they are enumerated, about 64 KiB at a time.</summary>
+    /// <summary>Enumerates the remaining items. They are copied lazily, about 64 KiB at a time.</summary>
     public IEnumerable<KvItem> Items()
     {
         List<KvItem> batch = [];
@@ -114,7 +114,7 @@ public sealed class RangeCursor
         }
     }
 
-    /// <summary>What the remaining items take in a <see cref="KvResult"/>, in bytes. Counting stops beyond <paramref name="maxBytes"/>.</summary>
+    /// <summary>The size of the remaining items in a <see cref="KvResult"/>, in bytes. Counting stops beyond <paramref name="maxBytes"/>.</summary>
     internal long MeasureResult(long maxBytes)
     {
         long bytes = 0;

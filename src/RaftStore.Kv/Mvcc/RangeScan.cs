@@ -1,6 +1,6 @@
 namespace RaftStore.Kv.Mvcc;
 
-/// <summary>Scans the keys of a range as of a change. It resumes at the right key even if the store has changed meanwhile. Not thread-safe.</summary>
+/// <summary>Scans a range at one point in history. The scan resumes at the right key even if the store has changed meanwhile. Not thread-safe.</summary>
 /// <param name="isReverse">True to start with the last key.</param>
 internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asOf, bool isReverse = false)
 {
@@ -13,7 +13,7 @@ internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asO
     private IndexCursor _position;
     private long _generation = -1;
 
-    // The last key scanned, from which the scan finds its position again.
+    // The last key scanned. The scan resumes after this key.
     private byte[] _lastKey = [];
     private int _lastKeyBytes;
 
@@ -21,7 +21,7 @@ internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asO
     internal bool IsOver { get; private set; }
 
     /// <summary>Passes the next few keys to a visitor, under the read lock.</summary>
-    /// <param name="maxKeys">How many keys to look at, including keys that did not exist at that change.</param>
+    /// <param name="maxKeys">Maximum number of keys to examine, including keys that did not exist at the scan's point in history.</param>
     /// <returns>False if the visitor declined a key. The next call begins with that key.</returns>
     /// <exception cref="RevisionCompactedException">The versions to read have been reclaimed.</exception>
     internal bool VisitBatch(ItemVisitor visitor, int maxKeys = VersionStore.ReadBatch)

@@ -1,15 +1,15 @@
 namespace RaftStore.Kv.Mvcc;
 
-/// <summary>Keeps readers out while the apply thread changes the <see cref="VersionStore"/>. Both sides hold it for about a hundred microseconds at most,
-/// unless they copy a large value.</summary>
+/// <summary>Keeps readers out while the apply thread changes the <see cref="VersionStore"/>. Readers and the writer hold the lock for at most about 100
+/// microseconds, unless they copy a large value.</summary>
 #pragma warning disable CA1001 // Readers may outlive their store's owner. The lock's wait handles are finalized.
 internal sealed class StoreLock
 #pragma warning restore CA1001
 {
-    /// <summary>The lock prefers its writer. After this many turns in a row, the writer lets waiting readers go first.</summary>
+    /// <summary>The lock favors the writer. After this many acquisitions in a row, the writer lets waiting readers go first.</summary>
     private const int MaxWriterTurns = 16;
 
-    /// <summary>The most times that the writer yields to waiting readers.</summary>
+    /// <summary>Maximum number of times that the writer yields to waiting readers.</summary>
     private const int MaxYields = 20;
 
     private readonly ReaderWriterLockSlim _lock = new();

@@ -2,14 +2,14 @@ using K4os.Compression.LZ4;
 
 namespace RaftStore.Kv.Mvcc;
 
-/// <summary>Compresses values in memory, each on its own: an i32 with the value's length, and an LZ4 block. The log, snapshots, hashes and the quota see only
-/// the original, so nodes may compress differently.</summary>
+/// <summary>Compresses individual values in memory. The format is the original length as an i32, followed by an LZ4 block. The log, snapshots, hashes and the
+/// quota use only the original value, so nodes may compress differently.</summary>
 internal static class ValueCompression
 {
     /// <summary>Shorter values are not compressed, because they seldom contain repetitions.</summary>
     internal const int MinValueBytes = 384;
 
-    /// <summary>Longer values would hold the write lock for too long, and their copies would go to the large object heap.</summary>
+    /// <summary>Longer values are not compressed, because that would hold the write lock too long and put copies on the large object heap.</summary>
     internal const int MaxValueBytes = 64 << 10;
 
     /// <summary>The compressed form of a value; empty if compression saves less than an eighth.</summary>
@@ -33,8 +33,8 @@ internal static class ValueCompression
         KvInvariant.Check(LZ4Codec.Decode(compressed[sizeof(int)..], target[..length]) == length, "a compressed value in memory is damaged");
     }
 
-    /// <summary>Compares the uncompressed value with other bytes, in byte order. It decodes no more bytes than the operand has, because one short transaction
-    /// may compare every value of the store many times.</summary>
+    /// <summary>Compares the uncompressed value with other bytes, in byte order. The method decompresses only as many bytes as the operand has, because one
+    /// short transaction may compare every value of the store many times.</summary>
     /// <exception cref="KvInvariantException">The compressed form is damaged.</exception>
     internal static int Compare(ReadOnlySpan<byte> compressed, ReadOnlySpan<byte> other)
     {

@@ -3,7 +3,7 @@ using RaftStore.Kv.Memory;
 
 namespace RaftStore.Kv.Mvcc;
 
-/// <summary>A B+tree of all versions, ordered by key and then by <see cref="ChangeId"/>, with counts in its nodes. It is changed in place. Not
+/// <summary>A B+tree of all versions, ordered by key and then by <see cref="ChangeId"/>, with counts in its nodes. The tree is updated in place. Not
 /// thread-safe.</summary>
 /// <remarks>A version takes twelve bytes here; its key stays in the arena. Only the root may be an empty leaf.</remarks>
 internal sealed class VersionIndex(Arena arena)
@@ -36,8 +36,8 @@ internal sealed class VersionIndex(Arena arena)
         }
     }
 
-    /// <summary>The position after all smaller keys, and after this key's versions up to a change. A new version belongs there. Not normalized.</summary>
-    /// <param name="id">The default value for the position before all versions of the key.</param>
+    /// <summary>The insert position for a version: after all smaller keys, and after this key's versions up to <c>id</c>. Not normalized.</summary>
+    /// <param name="id">Pass the default value to get the position before all versions of the key.</param>
     internal IndexCursor Seek(ReadOnlySpan<byte> key, ChangeId id = default)
     {
         IndexNode node = Root;
@@ -98,7 +98,7 @@ internal sealed class VersionIndex(Arena arena)
         return Seek(key, id).Normalized;
     }
 
-    /// <summary>Prefetches the version that a forward scan reaches a few steps after a position.</summary>
+    /// <summary>Prefetches the version a few slots ahead, for a forward scan.</summary>
     internal void PrefetchAfter(IndexCursor at)
     {
         int ahead = at.Position + PrefetchSlots;

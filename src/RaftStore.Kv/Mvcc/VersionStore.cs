@@ -16,11 +16,11 @@ internal readonly record struct VersionedKey(IndexCursor After, KeyVersion? Newe
 }
 
 /// <summary>The storage engine: all versions of all keys, in an arena, with an index by key and a log by revision (ADR 29).</summary>
-/// <remarks>One thread writes, holding <see cref="StoreLock.Write"/>. Other threads read a complete revision, holding <see cref="EnterRead"/>; they skip newer
-/// versions. Nothing here is replicated state. The store holds every version of the state, and dropped versions until they are reclaimed.</remarks>
+/// <remarks>One thread writes, holding <see cref="StoreLock.Write"/>. Other threads read a complete revision under <see cref="EnterRead"/>, and skip newer
+/// versions. The layout is not replicated. Besides the versions of the replicated state, the store holds dropped versions until they are reclaimed.</remarks>
 internal sealed class VersionStore : IDisposable
 {
-    /// <summary>How many keys or events a reader looks at before it releases the lock.</summary>
+    /// <summary>How many keys or events a reader examines before it releases the lock.</summary>
     internal const int ReadBatch = 256;
 
     private const int AddressBits = 43;
@@ -49,16 +49,16 @@ internal sealed class VersionStore : IDisposable
     /// <summary>The approximate resident memory, in bytes.</summary>
     internal long MemoryBytes => _arena.UsedBytes + Index.MemoryBytes + Events.MemoryBytes;
 
-    /// <summary>The part of <c>MemoryBytes</c> that is freed, but lies in segments that still hold other versions. Other threads get an estimate.</summary>
+    /// <summary>The part of <c>MemoryBytes</c> that is free space in partly used segments. Other threads get an estimate.</summary>
     internal long FreedBytes => Math.Max(0, _arena.UsedBytes - _arena.LiveBytes);
 
     /// <summary>The version at an address.</summary>
     internal KeyVersion this[long address] => new(_arena, address);
 
-    /// <summary>The version that the event at a position created.</summary>
+    /// <summary>The version created by the event at this position.</summary>
     internal KeyVersion EventAt(long position) => this[Events[position]];
 
-    /// <summary>Takes the read lock, for a read as of a change.</summary>
+    /// <summary>Takes the read lock for a read at the given point in history.</summary>
     /// <exception cref="RevisionCompactedException">The versions to read have been reclaimed.</exception>
     internal StoreLock.Scope EnterRead(ChangeId asOf)
     {
@@ -72,7 +72,7 @@ internal sealed class VersionStore : IDisposable
         return scope;
     }
 
-    /// <summary>Looks up a key, to write it.</summary>
+    /// <summary>Looks up a key before a write.</summary>
     /// <param name="key">The key.</param>
     /// <param name="likelyLeaf">A hint, which may be any current or former node of the index; see <see cref="VersionIndex.FindLeaves"/>.</param>
     internal VersionedKey Find(ReadOnlySpan<byte> key, IndexNode? likelyLeaf = null)
@@ -83,17 +83,17 @@ internal sealed class VersionStore : IDisposable
         return new VersionedKey(after, VersionBefore(after, key));
     }
 
-    /// <summary>The newest version of a key as of a change, which may be a tombstone; null if there was none.</summary>
+    /// <summary>The key's newest version at the given point in history; null if there was none. The version may be a tombstone.</summary>
     internal KeyVersion? Find(ReadOnlySpan<byte> key, ChangeId asOf) => VersionBefore(Index.Seek(key, asOf), key);
 
-    /// <summary>The version that an event replaced or deleted; null if it created its key.</summary>
+    /// <summary>The version that an event replaced or deleted; null if the event created the key.</summary>
     internal KeyVersion? FindReplaced(ReadOnlySpan<byte> key, in VersionStamp stamp)
         => stamp.Version == 1 ? null : Find(key, stamp.Id with { Ordinal = stamp.Ordinal - 1 });
 
     /// <summary>Adds a key's next version.</summary>
     /// <param name="was">The result of <c>Find</c> for the key.</param>
     /// <param name="stamp">Must be later than the key's newest version. For a tombstone, the key must exist, and key and value are ignored.</param>
-    /// <param name="isEvent">False for a version from a snapshot that is older than history.</param>
+    /// <param name="isEvent">False for a version that is loaded from a snapshot and predates the retained history.</param>
     internal KeyVersion Append(in VersionedKey was, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in VersionStamp stamp, bool isEvent = true)
     {
         KvInvariant.Check(was.Newest is not { } newest || stamp.Id.IsAfter(newest.Stamp.Id), "a key was written twice by one change");
@@ -115,7 +115,7 @@ internal sealed class VersionStore : IDisposable
     }
 
     /// <summary>The position of the first event after a change.</summary>
-    /// <param name="key">Among events with exactly this id, skips those up to this key; empty to skip them all.</param>
+    /// <param name="key">Breaks ties: events with exactly this id are skipped up to and including this key. If empty, all of them are skipped.</param>
     internal long FindEventAfter(ChangeId id, ReadOnlySpan<byte> key = default)
     {
         long low = Events.Start;
@@ -130,7 +130,7 @@ internal sealed class VersionStore : IDisposable
         return low;
     }
 
-    /// <summary>How many keys a range had as of a change. This method takes the read lock itself.</summary>
+    /// <summary>Counts the keys in a range at the given point in history. This method takes the read lock itself.</summary>
     /// <remarks>The index counts the keys that exist now, and the method adjusts that count by the events since the change. If those events outnumber the
     /// versions in the range, the method scans the range instead.</remarks>
     internal long Count(in KeyRange range, ChangeId asOf)
@@ -161,7 +161,7 @@ internal sealed class VersionStore : IDisposable
         return position < 0 ? new RangeScan(this, range, asOf).CountRest() : count;
     }
 
-    /// <summary>Marks the start of events that may be appended in any order, and that <c>EndUnsorted</c> sorts by key.</summary>
+    /// <summary>Allows the following events to be appended in any order. <c>EndUnsorted</c> sorts them by key.</summary>
     internal void BeginUnsorted() => _unsortedFrom = Math.Min(_unsortedFrom, Events.End);
 
     /// <summary>Sorts the events since <see cref="BeginUnsorted"/>, if that was called.</summary>
@@ -185,7 +185,7 @@ internal sealed class VersionStore : IDisposable
         _unsortedFrom = long.MaxValue;
     }
 
-    /// <summary>Ends the loading of a snapshot, which has appended its events in the order of their keys.</summary>
+    /// <summary>Finishes loading a snapshot. The loader appended the events in key order, so this method sorts them by revision.</summary>
     /// <param name="droppedRevision">History begins after this revision.</param>
     internal void EndLoading(long droppedRevision)
     {
@@ -195,7 +195,7 @@ internal sealed class VersionStore : IDisposable
             return;
         }
 
-        // One number holds revision, order and address, so sorting follows no pointer. Events with ordinal 0 keep the order of their keys.
+        // Pack revision, order and address into one number, so that sorting dereferences no pointers. Events with ordinal 0 stay in key order.
         using NativeSegment scratch = new((int)(Events.End * 2 * sizeof(long)));
         Span<UInt128> events = MemoryMarshal.Cast<byte, UInt128>(scratch.Bytes);
         for (int i = 0; i < events.Length; i++)
@@ -283,7 +283,7 @@ internal sealed class VersionStore : IDisposable
         _arena.Free(slot.Address);
     }
 
-    /// <summary>The keys created minus the keys deleted in a range, by the events from <paramref name="first"/> to the position, which it rewinds.</summary>
+    /// <summary>Moves the position back to <paramref name="first"/>. Returns the net number of keys that those events added to the range.</summary>
     private long CountCreated(in KeyRange range, ref long position, long first)
     {
         long created = 0;

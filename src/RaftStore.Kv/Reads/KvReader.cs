@@ -23,7 +23,7 @@ public readonly ref struct KvChangeSpan
     /// <summary>The new version.</summary>
     public KvItemSpan Item { get; }
 
-    /// <summary>Looks up what the key held before the change's revision, as etcd does. O(log n).</summary>
+    /// <summary>Looks up the key's item as it was before this change's revision, like etcd's <c>prev_kv</c>. O(log n).</summary>
     /// <returns>False if the change created the key, or if the key did not exist before that revision.</returns>
     public bool TryGetPrevious(out KvItemSpan previous)
     {
@@ -54,17 +54,17 @@ public sealed class KvReader : IDisposable
     /// <summary>The state that this reader reads.</summary>
     public KvView View { get; private set; }
 
-    /// <summary>The oldest revision whose changes this reader can list. It comes from the view, or from the reader that this reader continues.</summary>
+    /// <summary>The oldest revision whose changes this reader can list. The value is inherited from the view, or from the preceding reader.</summary>
     public long FirstChange { get; }
 
     internal ReaderKind Kind { get; }
 
-    /// <summary>Grows with each check at which this reader pins compacted versions; see <see cref="ReaderRegistry"/>.</summary>
+    /// <summary>Increases each time a check finds that this reader pins compacted versions; see <see cref="ReaderRegistry"/>.</summary>
     internal int Strikes { get; set; }
 
     internal VersionStore Store => _isDisposed ? throw new ObjectDisposedException(nameof(KvReader)) : View.Versions;
 
-    /// <summary>From now on, applies the permissions of a view from <see cref="KvView.For"/>.</summary>
+    /// <summary>Restricts all later reads to the permissions of the given view; see <see cref="KvView.For"/>.</summary>
     public void Restrict(KvView restricted) => View = View.For(restricted.Permissions);
 
     /// <summary>Finds the version of a key that was newest at a revision.</summary>
@@ -83,8 +83,8 @@ public sealed class KvReader : IDisposable
         return found.Version > 0;
     }
 
-    /// <summary>The revision that deleted a key which no longer existed at <paramref name="revision"/>. To read the key's last value, ask for the revision
-    /// before it.</summary>
+    /// <summary>If the key no longer existed at <paramref name="revision"/>, returns the revision that deleted it. The key's last value is at the returned
+    /// revision minus 1.</summary>
     /// <returns>0 if the key existed then, or has no earlier version that can be read.</returns>
     public long DeletedRevision(ReadOnlySpan<byte> key, long revision)
     {
@@ -168,8 +168,8 @@ public sealed class KvReader : IDisposable
         }
     }
 
-    /// <summary>Writes the same snapshot while it is enumerated, about 64 KiB per step, so that the caller can wait for the receiver between steps. Each
-    /// step returns the bytes written so far.</summary>
+    /// <summary>Writes the snapshot lazily, about 64 KiB per enumeration step, so that the caller can wait for the receiver between steps. Each step returns
+    /// the bytes written so far.</summary>
     /// <exception cref="KvInvariantException">As for <see cref="WriteSnapshot"/>; thrown before the last step.</exception>
     public IEnumerable<long> WriteSnapshotInSteps(IBufferWriter<byte> target) => new SnapshotWriter(Store, View.Summary, target).Steps();
 

@@ -31,14 +31,14 @@ public sealed class KvView
     public bool IsCompacted => CompactedRevision > 0 || Table<CompactionView>().Count > 0;
 
     /// <summary>The oldest revision from which all changes can be listed. Usually this is <see cref="CompactedRevision"/>. It is one higher if the compacted
-    /// revision replaced many megabytes, or if this node has since loaded a snapshot, which lacks that revision's changes.</summary>
+    /// revision's own changes are gone. That happens if they replaced many megabytes, or if this node has since loaded a snapshot.</summary>
     public long WatchableRevision => Math.Max(CompactedRevision, FirstChange);
 
     /// <summary>The oldest revision whose changes this view still has. A compaction drops old changes little by little, so this revision may be below
     /// <see cref="WatchableRevision"/>.</summary>
     public long FirstChange => Summary.DroppedRevision + (HasDroppedRevision ? 0 : 1);
 
-    /// <summary>Counts the changes of keys, from an arbitrary start. Only the difference between two views of one store has a meaning.</summary>
+    /// <summary>A counter of key changes with an arbitrary start. Only the difference between two views of the same store is meaningful.</summary>
     public long ChangeCount { get; }
 
     /// <summary>The last applied entry.</summary>
@@ -59,10 +59,10 @@ public sealed class KvView
     /// <summary>The part of <see cref="UsedBytes"/> that compaction cannot free. Since rules version 3, that is everything except history.</summary>
     public long LiveBytes { get; }
 
-    /// <summary>What history counts towards <see cref="KvLimits.MaxHistoryBytes"/>, in bytes.</summary>
+    /// <summary>The size of history in bytes, as limited by <see cref="KvLimits.MaxHistoryBytes"/>.</summary>
     public long HistoryBytes { get; }
 
-    /// <summary>True if the quota refused the last write that needed space, and no space was freed since. This flag is not replicated.</summary>
+    /// <summary>True if the last write that needed space exceeded the quota, and no space has been freed since. This flag is not replicated.</summary>
     public bool IsFull { get; }
 
     /// <summary>True if the changes of the dropped revision can still be listed.</summary>
@@ -94,8 +94,8 @@ public sealed class KvView
     /// <summary>The permissions of the view's reader.</summary>
     internal AccountPermissions Permissions { get; private set; } = AccountPermissions.All;
 
-    /// <summary>Opens a read scope on this view. Unless this is the apply thread, or another reader of the view is open, a compaction may already have
-    /// reclaimed versions that the reader needs; <see cref="Store.KvStore.OpenReader"/> has no such race.</summary>
+    /// <summary>Opens a read scope on this view. This races with compaction, which may already have reclaimed the view's versions. There is no race on the
+    /// apply thread, or while another reader of the view is open. Elsewhere, prefer <see cref="Store.KvStore.OpenReader"/>.</summary>
     public KvReader OpenReader(ReaderKind kind = ReaderKind.Client) => new(this, kind, FirstChange);
 
     /// <summary>The same view with restricted permissions, which are checked before any key is looked up.</summary>
@@ -109,7 +109,7 @@ public sealed class KvView
     /// <summary>True if the view's reader may read every key of a range.</summary>
     public bool MayRead(KeyRange range) => Permissions.MayRead(range);
 
-    /// <summary>Checks that the view's reader may read a key. Use it for data about keys that is not read through a <see cref="KvReader"/>.</summary>
+    /// <summary>Checks that the view's reader may read a key. Call this before returning key data without a <see cref="KvReader"/>.</summary>
     /// <exception cref="AccessDeniedException">The permission is missing.</exception>
     public void Demand(ReadOnlySpan<byte> key) => Demand(Permissions.MayRead(key));
 

@@ -3,23 +3,23 @@ namespace RaftStore.Kv.Reads;
 /// <summary>The kind of a <see cref="KvReader"/>. The kind decides how long the reader may pin compacted versions in memory.</summary>
 public enum ReaderKind
 {
-    /// <summary>A client's request. The reader loses its compacted versions if it makes no progress for a while, or if memory is short.</summary>
+    /// <summary>A client's request. The reader may pin compacted versions until it stalls for a while or memory runs low.</summary>
     Client,
 
-    /// <summary>A backup. The reader loses its compacted versions only if memory is short.</summary>
+    /// <summary>A backup. The reader may pin compacted versions until memory runs low.</summary>
     Backup,
 
-    /// <summary>The node's own reader, which waits for no client. It never loses its compacted versions.</summary>
+    /// <summary>An internal reader that never waits for a client. It may pin compacted versions indefinitely.</summary>
     Node,
 }
 
 /// <summary>The open readers of a store. A version is not reclaimed while an open reader may read it. Thread-safe.</summary>
 internal sealed class ReaderRegistry
 {
-    /// <summary>A reader loses its compacted versions at this many strikes. It gets one strike for each check without progress.</summary>
+    /// <summary>A reader that pins compacted versions expires at this many strikes. Each check that finds no progress adds one strike.</summary>
     private const int MaxStrikes = 8;
 
-    /// <summary>How many strikes a reader gets per check while memory is short.</summary>
+    /// <summary>How many strikes a reader gets per check while memory is low.</summary>
     private const int StrikesIfShort = 4;
 
     private readonly LinkedList<KvReader> _open = [];
@@ -49,7 +49,7 @@ internal sealed class ReaderRegistry
         FreeIfIdle();
     }
 
-    /// <summary>The oldest revision whose changes a reader needs, or the given revision if that is older.</summary>
+    /// <summary>The oldest revision that any open reader needs, but no later than the given revision.</summary>
     internal long OldestNeeded(long revision)
     {
         lock (Gate)
@@ -64,7 +64,7 @@ internal sealed class ReaderRegistry
     }
 
     /// <inheritdoc cref="Store.KvStore.CheckReaders"/>
-    /// <param name="firstChange">Readers that need older changes than this keep garbage in memory.</param>
+    /// <param name="firstChange">A reader that needs changes before this revision is pinning compacted versions.</param>
     internal void Check(long firstChange, bool isMemoryShort)
     {
         lock (Gate)

@@ -4,10 +4,10 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Snapshots;
 
-/// <summary>Builds a store from the blocks that <see cref="Reads.KvReader.WriteSnapshot"/> wrote, separate from any store in use, or only checks them. Not
-/// thread-safe.</summary>
-/// <remarks>It reads part by part, in the order of the format. Each part gives the length of the next, and no length is accepted beyond the largest that a
-/// key or a value may have. Versions come in the order of the index, so each is appended without a search.</remarks>
+/// <summary>Builds a new store from the output of <see cref="Reads.KvReader.WriteSnapshot"/>, or only validates that output. A store that is in use is not
+/// affected. Not thread-safe.</summary>
+/// <remarks>The loader reads one part at a time. Each part gives the length of the next, and lengths above the key and value limits are rejected. Versions
+/// arrive in index order, so they are appended without a search.</remarks>
 public sealed class KvSnapshotLoader
 {
     private readonly byte[] _numbers = new byte[SnapshotFormat.HeaderBytes];
@@ -24,7 +24,7 @@ public sealed class KvSnapshotLoader
     private KeyVersion? _previousVersion;
     private int _previousBytes;
 
-    // The current part: up to _wantedBytes of _target, of which _filledBytes are already there.
+    // The current part is read into _target. It is _wantedBytes long, and _filledBytes have arrived so far.
     private Part _part = Part.Header;
     private byte[] _target;
     private int _filledBytes;

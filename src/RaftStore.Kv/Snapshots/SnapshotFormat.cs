@@ -15,11 +15,11 @@ namespace RaftStore.Kv.Snapshots;
 ///  12  u32  tables
 ///  16  i64  revision
 ///  24  i64  compacted revision
-///  32  i64  dropped revision: below the compacted one until everything unreadable is dropped
-///  40  i64  how many more events than their share the entries so far have dropped
+///  32  i64  dropped revision: trails the compacted revision until the backlog is dropped
+///  40  i64  events that earlier entries dropped beyond their share
 ///  48  i64  applied index
 ///  56  i64  cluster time of that entry, ms
-///  64  i64  keys that follow, deleted ones that are retained included
+///  64  i64  keys that follow, including deleted keys that are retained
 ///  72  i64  bytes of keys and values of all versions
 ///  80  u64  hash over the tables, lower half
 ///  88  u64  hash over the tables, upper half
@@ -48,7 +48,7 @@ namespace RaftStore.Kv.Snapshots;
 ///  24  i64  lease
 ///  32  i64  cluster time of the entry that made it, ms
 ///  40  u32  bytes of the value
-///  44  i32  ordinal: how many changes its revision made before it; 0 before rules version 3
+///  44  i32  ordinal: the number of earlier changes in the same revision; 0 before rules version 3
 ///  48  the value
 /// </code>
 /// The snapshot ends with the last key. The event log is not written: it consists of the versions above the dropped revision, ordered by revision, ordinal
@@ -97,7 +97,7 @@ internal static class SnapshotFormat
         BinaryPrimitives.WriteInt64LittleEndian(target[8..], table.Count);
     }
 
-    /// <exception cref="FormatException">The numbers are impossible for a table.</exception>
+    /// <exception cref="FormatException">The table header is invalid.</exception>
     internal static uint ReadTableHeader(ReadOnlySpan<byte> source, out long records)
     {
         uint id = BinaryPrimitives.ReadUInt32LittleEndian(source);
@@ -110,7 +110,7 @@ internal static class SnapshotFormat
     /// <summary>Reads a whole header. Its counts are not verified until the end of the snapshot.</summary>
     /// <param name="tables">How many tables follow.</param>
     /// <param name="hash">The state hash that tables and versions must match.</param>
-    /// <exception cref="FormatException">The bytes are not the header of a snapshot in this version's format.</exception>
+    /// <exception cref="FormatException">The bytes are not a snapshot header in a format that this build supports.</exception>
     internal static StateSummary ReadHeader(ReadOnlySpan<byte> source, out int tables, out UInt128 hash)
     {
         if (!source.StartsWith(Magic))
@@ -167,7 +167,7 @@ internal static class SnapshotFormat
         BinaryPrimitives.WriteInt32LittleEndian(target[44..], stamp.Ordinal);
     }
 
-    /// <exception cref="FormatException">The numbers are impossible for a version.</exception>
+    /// <exception cref="FormatException">The version header is invalid.</exception>
     internal static VersionStamp ReadVersionHeader(ReadOnlySpan<byte> source, out int valueBytes)
     {
         VersionStamp stamp = new(

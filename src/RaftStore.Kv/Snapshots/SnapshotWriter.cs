@@ -4,9 +4,9 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Snapshots;
 
-/// <summary>Writes a state as a snapshot, step by step, while the store changes. It holds one version in memory at a time, or a few short ones.</summary>
-/// <remarks>Everything written is hashed again and must match the hash that the state has maintained. So if a bit has flipped in memory, the wrong state is
-/// neither sent to another node nor saved here, where it would be the only copy once the log is dropped.</remarks>
+/// <summary>Writes a state as a snapshot, step by step, while the store changes. The writer buffers only one large version or a few small ones.</summary>
+/// <remarks>The written data is hashed again and compared with the state hash, to detect bit flips in memory. A corrupt state must not be sent to another node.
+/// It must not be saved either, because the snapshot is the only copy once the log is truncated.</remarks>
 internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, IBufferWriter<byte> target)
 {
     /// <summary>Bytes per step: small enough to throttle evenly and to buffer for many clients, and large enough to make the overhead negligible.</summary>
@@ -113,8 +113,8 @@ internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, I
         return false;
     }
 
-    /// <summary>Counts the versions of a key that belong to the state: the version that was current at the dropped revision, unless it is a tombstone, and all
-    /// later versions up to the last revision.</summary>
+    /// <summary>Counts the versions of a key that belong in the snapshot. The first is the version that was current at the dropped revision, unless it is a
+    /// tombstone. All later versions up to the snapshot's revision follow.</summary>
     /// <returns>The position of the first such version; the position of the next key if there is none.</returns>
     private IndexCursor BeginKey(in KeyVersion oldest, IndexCursor at)
     {

@@ -4,18 +4,17 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.State;
 
-/// <summary>The replicated state, as the apply thread changes it: the versions, their history, and the sums over both. The files in <c>Commands</c> know what a
-/// command means.</summary>
-/// <remarks>
-/// History. Every version since the dropped revision is an event, ordered by revision. Dropping revision R makes R the oldest readable one. The versions that
-/// its events replaced leave the state, and so do its tombstones, because a missing key and one that ended at R read the same from R onwards. Their memory is
-/// reclaimed later, by each node in its own time (<see cref="Store.KvStore.Reclaim"/>). Nothing here may depend on whether that has happened.
-/// <para>A compaction request moves only the compacted revision, and does so at once. The revisions between it and the dropped revision are the backlog. No
-/// view reads them, but they belong to the state, its hash and its size until they are dropped.</para>
-/// <para>Each applied entry drops as many events as it created, <see cref="SpareTrims"/> more, and <see cref="TrimsPerMs"/> for each millisecond of cluster
-/// time since the previous entry, as far as <see cref="MayDrop"/> allows. If many events become droppable at once, they are dropped slowly, and the apply
-/// thread keeps most of its time for writes. Revisions are dropped whole: if one has more events than the entry's share, the next entries drop fewer until that
-/// is made up for. Since rules version 3, an entry also drops as much as its own writes need.</para>
+/// <summary>The replicated state, as the apply thread changes it: the versions, their history, and the sums over both. The commands themselves are implemented
+/// in <c>Commands</c>.</summary>
+/// <remarks>History is a list of events in revision order, one for each version after the dropped revision. Dropping revision R makes R the oldest readable
+/// revision, and removes the versions that R replaced. R's tombstones are removed too, because from R onwards a deleted key reads like a missing key. Each node
+/// reclaims the memory later (<see cref="Store.KvStore.Reclaim"/>). This class must not depend on when that happens.
+/// <para>A compaction request only advances the compacted revision. The revisions between the dropped and the compacted revision are the backlog. No view can
+/// read the backlog, but it counts towards the state's hash and size until it is dropped.</para>
+/// <para>Each entry drops a share of the events that <see cref="MayDrop"/> allows. The share is the number of events that the entry created, plus
+/// <see cref="SpareTrims"/>, plus <see cref="TrimsPerMs"/> per millisecond of cluster time since the previous entry. A large backlog thus shrinks gradually,
+/// leaving most of the apply thread's time for writes. Revisions are dropped whole. If that exceeds the share, later entries drop fewer events. Since rules
+/// version 3, an entry also drops enough history to fit its own writes.</para>
 /// </remarks>
 #pragma warning disable CA1001 // KvStore disposes of the versions, once their readers have ended.
 internal sealed class KvState
@@ -32,7 +31,7 @@ internal sealed class KvState
     /// is a thousand events, a few milliseconds of work.</summary>
     internal const int TrimWindowMs = 32;
 
-    /// <summary>Since rules version 3, dropping an event costs this many units of an entry's share. A key's creation frees nothing, and costs 1.</summary>
+    /// <summary>Since rules version 3, dropping an event costs this many units of the share. A key's creation frees nothing, so it costs 1.</summary>
     private const int PartsPerTrim = 16;
 
     private VersionTotals _totals;
@@ -53,7 +52,7 @@ internal sealed class KvState
     // How many events the current entry may still drop; below 0 if it has already dropped too many.
     private long _share;
 
-    // The free quota at the time when the last write that needed space was refused; null if that write was accepted.
+    // The free quota when a write was last refused for lack of space. Reset to null when a write that needs space is accepted.
     private long? _freeBytesAtRefusal;
 
     private readonly SettingsTable _settings;
@@ -104,7 +103,7 @@ internal sealed class KvState
     /// <summary>The account of the current entry's caller; 0 if it is anonymous. Not part of the replicated state.</summary>
     internal long Account { get; set; }
 
-    /// <summary>The newest revision. An empty store is at 1, as in etcd, so that 0 is never the revision of anything.</summary>
+    /// <summary>The newest revision. An empty store is at revision 1, as in etcd, so 0 is never a valid revision.</summary>
     internal long Revision { get; private set; } = 1;
 
     internal long CompactedRevision { get; private set; }
@@ -112,8 +111,8 @@ internal sealed class KvState
     /// <summary>Everything up to this revision is dropped; never above <see cref="CompactedRevision"/>.</summary>
     internal long DroppedRevision { get; private set; }
 
-    /// <summary>True if readers still see the events of the dropped revision, so that a watch can start there. False if those events would pin much memory that
-    /// the quota does not count. Not part of the replicated state.</summary>
+    /// <summary>True if readers still see the events of the dropped revision, so that a watch can start there. False if keeping those events would pin too much
+    /// memory outside the quota. Not part of the replicated state.</summary>
     internal bool HasDroppedRevision { get; private set; }
 
     /// <summary>How many events earlier entries have dropped beyond their share. The next entry may drop that many fewer.</summary>
@@ -123,7 +122,7 @@ internal sealed class KvState
 
     internal long ClusterTimeMs { get; private set; }
 
-    /// <summary>Entries started, versions written and dropped, and batches of keys compared, since this object was created. Not part of the state.</summary>
+    /// <summary>A work counter: entries started, versions written or dropped, and batches of keys compared. Not part of the replicated state.</summary>
     internal long Steps { get; set; }
 
     /// <summary>The sums over all versions.</summary>
@@ -132,7 +131,7 @@ internal sealed class KvState
     /// <summary>The cost of the versions that are not live, as <see cref="KvLimits.MaxHistoryBytes"/> counts it.</summary>
     internal long HistoryBytes => IsV3 ? _totals.HistoryCost : _totals.HistoryCostBeforeV3;
 
-    /// <summary>What counts towards the quota: keys and values, history and tables.</summary>
+    /// <summary>The bytes charged to the quota: keys, values, history and tables.</summary>
     internal long UsedBytes => LiveBytes + (IsV3 ? HistoryBytes : 0);
 
     /// <summary>The part of <see cref="UsedBytes"/> that cannot be dropped to admit a put. Since rules version 3, this excludes history.</summary>
@@ -159,12 +158,12 @@ internal sealed class KvState
 
     private KeyVersion? OldestEvent => _oldestEvent < Versions.Events.End ? Versions.EventAt(_oldestEvent) : null;
 
-    /// <summary>True if history takes more than its share of the quota, or more than the live data leaves.</summary>
+    /// <summary>True if history exceeds its share of the quota, or if history and live data together exceed the quota.</summary>
     private bool IsHistoryTooLarge => HistoryBytes > Math.Clamp(Limits.EffectiveQuotaBytes - LiveBytes, 0, Limits.MaxHistoryBytes);
 
     /// <summary>True if the quota allows a write.</summary>
     /// <param name="bytes">The bytes that the write stores.</param>
-    /// <param name="growthBytes">How much the write raises <see cref="LiveBytes"/> since rules version 3; null if equal to <c>bytes</c>.</param>
+    /// <param name="growthBytes">The increase in <see cref="LiveBytes"/> (rules version 3 and later); null if equal to <c>bytes</c>.</param>
     internal bool HasCapacityFor(long bytes, long? growthBytes = null)
     {
         if (Limits.IsReadOnly || (IsV3 && growthBytes <= 0))
@@ -177,7 +176,7 @@ internal sealed class KvState
         return _freeBytesAtRefusal is null;
     }
 
-    /// <summary>Whether the entry's sender may renew or end a lease, with its keys and its lock. True if there is no such lease.</summary>
+    /// <summary>Whether the caller may renew or revoke a lease, given the lease's keys and lock. True if there is no such lease.</summary>
     internal bool MayControlLease(long id, AccountPermissions permissions)
         => Leases.Find(id) is not { } lease || lease.MayBeControlledBy(Account, permissions, Locks.Find(id)?.Name);
 
@@ -204,15 +203,15 @@ internal sealed class KvState
         Steps++;
     }
 
-    /// <summary>Starts the revision that all changes of the entry share, unless it has already started.</summary>
+    /// <summary>Starts a new revision, unless the entry already has one. All changes of an entry share one revision.</summary>
     internal void BeginRevision()
     {
         Revision += _hasRevision ? 0 : 1;
         _hasRevision = true;
     }
 
-    /// <summary>Call this if the current entry may write its keys in any order. Before rules version 3, history lists the events of a revision in the order of
-    /// their keys, so they are then sorted at the end.</summary>
+    /// <summary>Call this if the current entry may write its keys in any order. Before rules version 3, the events of a revision must be in key order, so they
+    /// are sorted when the entry ends.</summary>
     internal void SortEvents()
     {
         if (!IsV3)
@@ -253,14 +252,14 @@ internal sealed class KvState
         }
     }
 
-    /// <summary>Makes a revision the oldest readable one. It must be above the compacted revision, and not above the current revision.</summary>
+    /// <summary>Compacts history up to a revision. The revision must be above the compacted revision, and at most the current revision.</summary>
     internal void Compact(long revision)
     {
         KvInvariant.Check(revision > CompactedRevision && revision <= Revision, "the compacted revision is outside the history");
         CompactedRevision = revision;
     }
 
-    /// <summary>Ends an entry, after it has dropped its share of history.</summary>
+    /// <summary>Drops the entry's share of history, then ends the entry.</summary>
     /// <param name="maxEvents">Maximum number of events to drop in this call.</param>
     /// <returns>False if there is more to drop: the entry has not ended.</returns>
     internal bool TryEndEntry(int maxEvents)

@@ -3,7 +3,7 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.State;
 
-/// <summary>The replicated state at one applied index, except for the versions: the part that views, snapshot headers and the state hash share.</summary>
+/// <summary>The replicated state at one applied index, without the versions. Views, snapshot headers and the state hash all use this summary.</summary>
 internal sealed record StateSummary
 {
     /// <summary>The revision of the store.</summary>

@@ -24,10 +24,10 @@ internal record struct VersionTotals
 
     internal readonly long Versions => LiveKeys + _superseded + _tombstones;
 
-    /// <summary>What the live versions count towards the quota since rules version 3, in bytes.</summary>
+    /// <summary>The bytes charged to the quota for live versions since rules version 3.</summary>
     internal readonly long LiveCost => _liveBytes + (LiveKeys * KvLimits.VersionOverheadBytes);
 
-    /// <summary>What non-live versions count towards the quota since rules version 3, in bytes. A tombstone has no key of its own in memory.</summary>
+    /// <summary>The bytes charged to the quota for non-live versions since rules version 3. A tombstone has no key of its own in memory.</summary>
     internal readonly long HistoryCost
         => StoredBytes - _liveBytes - _tombstoneKeyBytes + (_superseded * KvLimits.VersionOverheadBytes) + (_tombstones * KvLimits.TombstoneBytes);
 
@@ -71,7 +71,7 @@ internal record struct VersionTotals
         }
     }
 
-    /// <summary>Hashes a version's replicated data. The ordinal shares a word with another field, so ordinal 0 gives the hash of earlier builds.</summary>
+    /// <summary>Hashes a version's replicated data. The ordinal is packed into another field, so ordinal 0 gives the same hash as older builds.</summary>
     private static UInt128 Hash(in KvItemSpan version)
     {
         VersionStamp stamp = version.Stamp;

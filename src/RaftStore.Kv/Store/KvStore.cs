@@ -19,7 +19,7 @@ public sealed class KvStore : IDisposable
     /// <summary>See <see cref="CheckReaders"/>.</summary>
     public const int ReaderCheckIntervalMs = 250;
 
-    /// <summary>Segments are defragmented once freed versions take a quarter as much memory as the rest, or a sixteenth if memory is short.</summary>
+    /// <summary>Segments are defragmented once freed bytes exceed 1/4 of the live bytes, or 1/16 if memory is low.</summary>
     private const int WasteDivisor = 4;
     private const int WasteDivisorIfShort = 16;
 
@@ -48,10 +48,10 @@ public sealed class KvStore : IDisposable
     /// <summary>The state after the last <see cref="Publish"/>. Any thread may read it, without a lock.</summary>
     public KvView Current => Volatile.Read(ref _current);
 
-    /// <summary>About how much resident memory keys and history take, in bytes, including what is not reclaimed yet. Thread-safe.</summary>
+    /// <summary>The approximate resident memory of keys and history in bytes, including memory that is not reclaimed yet. Thread-safe.</summary>
     public long MemoryBytes => Volatile.Read(ref _memoryBytes);
 
-    /// <summary><see cref="MemoryBytes"/> split into roughly what the state needs, and what is dropped or freed but still resident. Thread-safe.</summary>
+    /// <summary>An approximate split of <see cref="MemoryBytes"/> into memory in use and memory that can be reclaimed. Thread-safe.</summary>
     public (long UsedBytes, long ReclaimableBytes) MemoryParts
     {
         get
@@ -62,7 +62,7 @@ public sealed class KvStore : IDisposable
         }
     }
 
-    /// <summary>True if dropped versions are still in memory, whether or not a reader keeps them. Apply thread only.</summary>
+    /// <summary>True if dropped versions are still in memory, whether or not a reader pins them. Apply thread only.</summary>
     public bool HasGarbage => _state.Versions.HasEventsBefore(_current.FirstChange);
 
     /// <summary>The number of live and retained versions. Apply thread only.</summary>
@@ -101,7 +101,7 @@ public sealed class KvStore : IDisposable
     /// <summary>The work done since this store was created: entries applied, and versions written or dropped. Apply thread only.</summary>
     public long Steps => _state.Steps;
 
-    /// <summary>Creates the store that a loader has read. Its state is already published.</summary>
+    /// <summary>Creates a store from a loaded snapshot. The new store's state is already published.</summary>
     /// <exception cref="FormatException">The snapshot is incomplete, or does not match its own state hash.</exception>
     public static KvStore FromSnapshot(KvSnapshotLoader loader) => new(loader.Complete());
 
@@ -124,12 +124,12 @@ public sealed class KvStore : IDisposable
 
     /// <summary>Starts to apply an entry; <see cref="Continue"/> completes it. An empty command (a no-op) only advances the index. The effect is invisible
     /// until <see cref="Publish"/>.</summary>
-    /// <param name="index">One more than the last index; anything else is a broken invariant.</param>
+    /// <param name="index">One more than the last index; any other value violates an invariant.</param>
     /// <param name="clusterTimeMs">Cluster time of the entry's batch; never less than the previous entry's.</param>
-    /// <param name="command">A command encoded by one of the command types, or empty. An undecodable command stops the node, because a newer version wrote
-    /// it.</param>
-    /// <exception cref="UnknownCommandException">The command is of a kind or format that this version does not know; the store is unchanged.</exception>
-    /// <exception cref="KvInvariantException">The index or the time is not the expected next one, or a rule of the store is broken.</exception>
+    /// <param name="command">A command encoded by one of the command types, or empty. An undecodable command comes from a newer build, and stops the
+    /// node.</param>
+    /// <exception cref="UnknownCommandException">The command is of a kind or format that this build does not know; the store is unchanged.</exception>
+    /// <exception cref="KvInvariantException">The index or the time is out of sequence, or another invariant is violated.</exception>
     public void Begin(long index, long clusterTimeMs, ReadOnlySpan<byte> command)
     {
         KvInvariant.Check(!_entry.IsOpen, "an entry began before the previous one had ended");
@@ -172,9 +172,9 @@ public sealed class KvStore : IDisposable
         return true;
     }
 
-    /// <summary>Raises index and revision and compacts all history, for a new cluster that starts from this state. Published at once.</summary>
-    /// <param name="index">The new applied index, from which the ids of leases are made; a lower index changes nothing.</param>
-    /// <param name="revision">The new revision, at most <see cref="BumpRevisionCommand.MaxRevision"/>; a lower revision changes nothing.</param>
+    /// <summary>Prepares this state for a new cluster: raises the index and the revision, compacts all history, and publishes the result.</summary>
+    /// <param name="index">The new applied index; ignored if lower than the current index. Lease ids are derived from it.</param>
+    /// <param name="revision">The new revision, at most <see cref="BumpRevisionCommand.MaxRevision"/>; ignored if lower than the current revision.</param>
     public void Fork(long index, long revision)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan(Math.Max(index, revision), BumpRevisionCommand.MaxRevision, nameof(revision));
@@ -199,8 +199,8 @@ public sealed class KvStore : IDisposable
 
     /// <summary>Frees dropped versions that no reader needs, and empties sparse segments. Replicated state is unchanged. Call it only between
     /// entries.</summary>
-    /// <param name="maxVersions">How many versions to free or move at most; 0 to only ask whether there is work. Each takes about a microsecond.</param>
-    /// <param name="isMemoryShort">True to spend more time for less waste.</param>
+    /// <param name="maxVersions">Maximum number of versions to free or move, at about a microsecond each. Pass 0 to only check for work.</param>
+    /// <param name="isMemoryShort">True to defragment more aggressively.</param>
     /// <returns>True if more can be done now.</returns>
     public bool Reclaim(int maxVersions, bool isMemoryShort)
     {
@@ -232,10 +232,10 @@ public sealed class KvStore : IDisposable
     }
 
     /// <summary>Expires readers that pin compacted versions for too long. Call it every <see cref="ReaderCheckIntervalMs"/>. An idle client's reader then
-    /// expires after two seconds. If memory is short, any client or backup reader expires after half a second. Thread-safe.</summary>
+    /// expires after two seconds. If memory is low, any client or backup reader expires after half a second. Thread-safe.</summary>
     public void CheckReaders(bool isMemoryShort) => _readers.Check(Current.FirstChange, isMemoryShort);
 
-    /// <summary>Frees the keys as soon as the node's own readers have ended. Nothing may be applied any more.</summary>
+    /// <summary>Frees the store's memory as soon as the node's own readers have ended. No entry may be applied after this call.</summary>
     public void Dispose() => _readers.Close(_state.Versions.Dispose);
 
     /// <summary>Makes everything applied since the last call visible to readers. Call it only between two entries.</summary>

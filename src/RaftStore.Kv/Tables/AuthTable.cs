@@ -80,7 +80,7 @@ internal sealed class AuthTable : Table
 ///  0  i64  the revision of this table
 ///  8  i64  1 if authentication is on, else 0
 /// </code>
-/// After it comes one for each <see cref="AuthRecord"/>.
+/// It is followed by one record for each <see cref="AuthRecord"/>.
 /// </remarks>
 public sealed class AuthView : TableView
 {
@@ -96,7 +96,7 @@ public sealed class AuthView : TableView
         IsEnabled = isEnabled;
         Content = content;
 
-        // No node proposes two accounts with the same number or token, but such an entry can be decoded. The first account then wins.
+        // No node proposes two accounts with the same number or token. If an entry does contain duplicates, the first account wins.
         _byNumber = new Lazy<ImmutableSortedDictionary<long, Holder>>(() =>
             Accounts.DistinctBy(account => account.Number).ToImmutableSortedDictionary(account => account.Number, account => new Holder(account, this)));
         _bySecret = new Lazy<ImmutableSortedDictionary<string, AuthAccount>>(() =>
@@ -134,10 +134,10 @@ public sealed class AuthView : TableView
     /// <summary>The user with that name, or null.</summary>
     public AuthAccount? FindUser(string name) => Content.GetValueOrDefault(new AuthId(AuthKind.User, name)) as AuthAccount;
 
-    /// <summary>The machine's token with that name, or null.</summary>
+    /// <summary>The machine token with that name, or null.</summary>
     public AuthAccount? FindToken(string name) => Content.GetValueOrDefault(new AuthId(AuthKind.Token, name)) as AuthAccount;
 
-    /// <summary>The machine's token with that hash, or null.</summary>
+    /// <summary>The machine token with that hash, or null.</summary>
     public AuthAccount? FindTokenByHash(string hash) => _bySecret.Value.GetValueOrDefault(hash);
 
     /// <summary>The account with that number, or null.</summary>

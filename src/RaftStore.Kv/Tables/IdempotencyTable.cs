@@ -3,7 +3,7 @@ using System.Globalization;
 
 namespace RaftStore.Kv.Tables;
 
-/// <summary>The results of commands that had an idempotency key. A result is never forgotten early: a full table takes no further keys.</summary>
+/// <summary>The results of commands that had an idempotency key. Results are never evicted early. Instead, a full table rejects new keys.</summary>
 /// <param name="leases">Records which keys of a session are settled, meaning that their results are forgotten.</param>
 internal sealed class IdempotencyTable(LeaseTable leases) : Table
 {
@@ -13,13 +13,13 @@ internal sealed class IdempotencyTable(LeaseTable leases) : Table
     /// <summary>Maximum total bytes of the results. The last result added may exceed this limit.</summary>
     internal const long MaxBytes = 256L << 20;
 
-    /// <summary>What the objects of one result take in memory besides its record, in bytes.</summary>
+    /// <summary>The memory overhead of each result in addition to its record, in bytes.</summary>
     private const long ObjectBytes = 256;
 
     /// <summary>How many expired results each idempotent command may evict. The command adds only one result, so the table shrinks.</summary>
     private const int ForgottenAtOnce = 8;
 
-    /// <summary>The most settled results that one command looks up and evicts. The rest are evicted when they expire.</summary>
+    /// <summary>Maximum number of settled results that one command evicts. The rest are evicted when they expire.</summary>
     private const int SettledAtOnce = 1000;
 
     private readonly SortedDictionary<IdempotencyKey, long> _byKey = [];
@@ -110,8 +110,8 @@ internal sealed class IdempotencyTable(LeaseTable leases) : Table
         return true;
     }
 
-    /// <summary>An account may hold as much as is still free (the dynamic threshold of Choudhury and Hahne, 1998), so one account takes at most half. Every
-    /// account is also guaranteed a small share. Together, the guaranteed shares can add one more <paramref name="capacity"/>.</summary>
+    /// <summary>An account's limit equals the free capacity (the dynamic threshold of Choudhury and Hahne, 1998), so one account takes at most half. Every
+    /// account is also guaranteed a small share. These shares can grow the table to twice its <paramref name="capacity"/>.</summary>
     private static long ShareOf(long capacity, long used) => Math.Max(capacity - used, capacity / AuthView.MaxRecords);
 
     private void Remove(RememberedResult result)
@@ -155,7 +155,7 @@ internal readonly record struct IdempotencyKey(long Account, string Text) : ICom
     /// <summary>True for 1 to <see cref="MaxLength"/> visible ASCII characters.</summary>
     internal static bool IsValid(string text) => text.Length is >= 1 and <= MaxLength && text.All(character => character is > ' ' and <= '~');
 
-    /// <summary>Reads the form of <see cref="ToString"/>; null if it is malformed.</summary>
+    /// <summary>Parses the output of <see cref="ToString"/>; null if it is malformed.</summary>
     internal static IdempotencyKey? Parse(string stored)
     {
         IdempotencyKey key = stored.Split(' ') is [string number, string text]

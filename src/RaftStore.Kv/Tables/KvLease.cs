@@ -2,7 +2,7 @@ using RaftStore.Kv.Auth;
 
 namespace RaftStore.Kv.Tables;
 
-/// <summary>A lease: a promise that its keys exist for at least <see cref="TtlMs"/> after each renewal. When it ends, they are deleted together.</summary>
+/// <summary>A lease keeps its keys alive for at least <see cref="TtlMs"/> after each renewal. When the lease ends, its keys are deleted together.</summary>
 /// <param name="Id">Never 0. Ids that the store chooses are positive.</param>
 /// <param name="TtlMs">How long the lease lives after each renewal, in milliseconds of cluster time.</param>
 /// <param name="RenewedMs">Cluster time of its last renewal, or of its creation.</param>
@@ -42,8 +42,8 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleK
     /// <summary>True if a lease can have this time to live.</summary>
     public static bool IsTtl(long ttlMs) => ttlMs is >= MinTtlMs and <= MaxTtlMs;
 
-    /// <summary>Whether a caller may renew or revoke the lease, or attach a key. The caller needs permission for the lease's lock and to write all its keys.
-    /// Only the owner and root control a session.</summary>
+    /// <summary>Whether a caller may renew or revoke the lease, or attach a key. The caller needs write permission for the lease's lock and all its keys. Only
+    /// the owner and root control a session.</summary>
     /// <param name="lockName">The lock that the lease holds or waits for; null for none.</param>
     public bool MayBeControlledBy(long account, AccountPermissions permissions, string? lockName)
     {

@@ -3,11 +3,11 @@ using System.Collections.Immutable;
 namespace RaftStore.Kv.Tables;
 
 /// <summary>All leases. A key refers to its lease, and a lease lists its keys. Snapshots store only the key's reference.</summary>
-/// <remarks> A lease ends one time to live after its last renewal. Nobody can renew while there is no leader, so each new leader gives all holders time to
-/// reconnect: the table records the time of this extension, and no lease ends soon after it (<see cref="LeaseExtension"/>).
-/// <para>An extension does not rebuild the expiry queue, so a lease may be queued for a time before its real expiry, but never after. If the first lease is
-/// queued for its real expiry, no other lease expires earlier. Otherwise the first lease is requeued. So all nodes expire the same leases in the same order,
-/// although their queues may differ.</para> </remarks>
+/// <remarks>A lease ends one time to live after its last renewal. Clients cannot renew while there is no leader, so each new leader extends all leases. The
+/// table records the time of this extension, and no lease ends during the grace period that follows (<see cref="LeaseExtension"/>).
+/// <para>An extension does not rebuild the expiry queue, so a lease may be queued for a time before its real expiry, but never after. The first lease in the
+/// queue is requeued if its queued time is too early. If that time is exact, no other lease expires earlier. All nodes therefore expire the same leases in the
+/// same order, although their queues may differ.</para></remarks>
 internal sealed class LeaseTable : Table
 {
     private readonly SortedSet<(long QueuedExpiryMs, long Id)> _order = [];
@@ -22,12 +22,12 @@ internal sealed class LeaseTable : Table
     /// <inheritdoc/>
     internal override long StoredBytes => _leases.Count * LeasesView.StoredBytesEach;
 
-    /// <summary>The extra bytes that count towards the quota since rules version 3: the leases' copies of their keys, and the objects for them.</summary>
+    /// <summary>The extra bytes that count towards the quota since rules version 3: the leases' copies of their keys, plus an overhead per lease.</summary>
     internal long ExtraBytes => _keyBytes + (_leases.Count * 128L);
 
     internal int Count => _leases.Count;
 
-    /// <summary>The cluster time before which no lease ends; <see cref="long.MaxValue"/> if there are none.</summary>
+    /// <summary>The earliest cluster time at which a lease may end; <see cref="long.MaxValue"/> if there are no leases.</summary>
     internal long FirstEndMs => _order.Count == 0 ? long.MaxValue : _order.Min.QueuedExpiryMs;
 
     /// <summary>The term whose leader last extended all leases; 0 for none.</summary>
@@ -114,7 +114,7 @@ internal sealed class LeaseTable : Table
         _view = null;
     }
 
-    /// <summary>Takes one step to find a lease that has ended.</summary>
+    /// <summary>Performs one step of the search for an expired lease.</summary>
     /// <param name="ended">The lease, or null if this step only requeued a lease.</param>
     /// <returns>False if no lease has ended.</returns>
     internal bool TryFindExpired(long nowMs, out KvLease? ended)
@@ -210,7 +210,7 @@ internal sealed class LeaseTable : Table
 }
 
 /// <summary>When the leader of a term extended all leases.</summary>
-/// <param name="KeepsTimeLeft">False before rules version 4: then every lease got its whole time to live again.</param>
+/// <param name="KeepsTimeLeft">False before rules version 4, where an extension restarts every lease's full time to live.</param>
 internal readonly record struct LeaseExtension(long Term, long RenewedMs, bool KeepsTimeLeft = false)
 {
     /// <summary>How long a holder has to reconnect, in milliseconds, unless its time to live is shorter.</summary>
@@ -221,15 +221,14 @@ internal readonly record struct LeaseExtension(long Term, long RenewedMs, bool K
 }
 
 /// <summary>All leases as of one applied index.</summary>
-/// <remarks>
-/// One record for the last leader that extended all leases, if there was one, then one per lease, in the order of their ids:
+/// <remarks>The first record describes the last extension by a leader, if any. One record per lease follows, ordered by id:
 /// <code>
 ///  0  i64  0, or the lease's id
 ///  8  i64  the leader's term, or the time to live in milliseconds
 /// 16  i64  cluster time of the renewal
-/// 24  i64  0, or 1 if the leader kept the time left or the lease is of one key, or 2 for a session
-/// 32  i64  0, or up to which sequence number the session's idempotency keys are settled
-/// 40  i64  0, or the account that made it
+/// 24  i64  1 if the extension keeps the time left, 1 for a single-key lease, 2 for a session, else 0
+/// 32  i64  0, or the session's highest settled sequence number
+/// 40  i64  0, or the account that granted the lease
 /// </code>
 /// </remarks>
 public sealed class LeasesView : TableView
@@ -246,7 +245,7 @@ public sealed class LeasesView : TableView
         Hash = unchecked(sum + Hash128.Of([(ulong)leader.Term, (ulong)leader.RenewedMs]) + (leader.KeepsTimeLeft ? 1UL : 0));
     }
 
-    /// <summary>What a lease counts towards the quota: about what it takes in memory, which is more than its record.</summary>
+    /// <summary>The bytes charged to the quota for each lease. This approximates its size in memory, which is larger than its record.</summary>
     internal const int StoredBytesEach = 256;
 
     /// <summary>All leases, in the order of their ids.</summary>
@@ -280,7 +279,7 @@ public sealed class LeasesView : TableView
         }
     }
 
-    /// <summary>The hash of all replicated data of a lease, except for its keys: they have hashes of their own.</summary>
+    /// <summary>The hash of all replicated data of a lease, except for its keys, which are hashed separately.</summary>
     internal static UInt128 HashOf(KvLease lease) =>
         Hash128.Of(
         [

@@ -5,10 +5,10 @@ namespace RaftStore.Kv.Tables;
 /// <summary>A client that holds a lock or waits for it.</summary>
 /// <param name="Name">The lock's name.</param>
 /// <param name="Owner">A name that the client chooses; may be empty.</param>
-/// <param name="Lease">The lease whose end also ends the claim.</param>
+/// <param name="Lease">The claim's lease. The claim ends when this lease ends.</param>
 /// <param name="Ticket">The id of the last request for this claim. It is negated if only that request got the token. It is 0 if several requests got the
 /// token, so that cancelling one of them does not release the lock.</param>
-/// <param name="Token">The fencing token: the revision at which the claim acquired the lock; 0 while it waits. It rises with each holder.</param>
+/// <param name="Token">The fencing token, which is the revision at which the claim acquired the lock; 0 while waiting. Tokens only increase.</param>
 /// <remarks>
 /// A record in a snapshot:
 /// <code>
@@ -26,7 +26,7 @@ public sealed record LockClaim(string Name, string Owner, long Lease, long Ticke
 
     private const int HeaderBytes = 28;
 
-    /// <summary>What the claim counts towards the quota, in bytes.</summary>
+    /// <summary>The bytes charged to the quota for this claim.</summary>
     internal long StoredBytes => TableView.RecordHeaderBytes + HeaderBytes + Encoding.UTF8.GetByteCount(Name) + Encoding.UTF8.GetByteCount(Owner);
 
     /// <summary>True if the text is a valid lock name.</summary>

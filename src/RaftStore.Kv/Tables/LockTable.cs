@@ -40,7 +40,7 @@ internal sealed class LockTable : Table
         Put(claim);
     }
 
-    /// <summary>Replaces a claim that has the same lease, name and owner.</summary>
+    /// <summary>Updates a claim. Its lease, name and owner must be unchanged.</summary>
     internal void Change(LockClaim claim)
     {
         Count(Find(claim.Lease)!, -1);
@@ -48,7 +48,7 @@ internal sealed class LockTable : Table
         Put(claim);
     }
 
-    /// <summary>Removes the claim of a lease that has ended, if it has one.</summary>
+    /// <summary>Removes the claim, if any, of a lease that has ended.</summary>
     /// <returns>The waiting claim that now holds the lock and needs a token; null if there is none.</returns>
     internal LockClaim? Remove(long lease)
     {
@@ -98,7 +98,7 @@ internal sealed class LockTable : Table
     }
 }
 
-/// <summary>The claims on one lock, by their leases. A later claim's lease has a higher id.</summary>
+/// <summary>The claims on one lock, ordered by lease id. Later claims have higher lease ids.</summary>
 internal sealed record LockQueue(ImmutableSortedDictionary<long, LockClaim> Claims)
 {
     internal static readonly LockQueue Empty = new(ImmutableSortedDictionary<long, LockClaim>.Empty);
@@ -137,7 +137,7 @@ public sealed class LocksView : TableView
     /// <summary>How many claims wait for a lock.</summary>
     public int CountWaiting(string name) => (_locks.GetValueOrDefault(name)?.Claims.Count ?? 1) - 1;
 
-    /// <summary>The claim with that lease on a lock, or null.</summary>
+    /// <summary>The given lease's claim on a lock, or null.</summary>
     public LockClaim? Find(string name, long lease) => _locks.GetValueOrDefault(name)?.Claims.GetValueOrDefault(lease);
 
     /// <summary>True if a claim is the next to get its lock.</summary>

@@ -3,7 +3,7 @@ using RaftStore.Kv.Auth;
 
 namespace RaftStore.Kv.Tables;
 
-/// <summary>A user's password login, identified by the token that it returned.</summary>
+/// <summary>A user's password login, identified by its token.</summary>
 /// <param name="Hash">The token's hash.</param>
 /// <param name="Account">The user's number.</param>
 /// <param name="SecretRevision">The revision of the user's password; see <see cref="AuthAccount"/>.</param>
@@ -17,7 +17,7 @@ public readonly record struct Login(UInt128 Hash, long Account, long SecretRevis
 /// <summary>All logins that have not ended.</summary>
 internal sealed class LoginTable : Table
 {
-    /// <summary>Maximum number of logins of one user. A further login evicts the user's login that expires first.</summary>
+    /// <summary>Maximum number of logins of one user. At the limit, a new login evicts the login that expires soonest.</summary>
     internal const int MaxCount = 1000;
 
     private readonly SortedSet<(long ExpiresMs, UInt128 Hash)> _order = [];
@@ -113,7 +113,7 @@ internal sealed class LoginTable : Table
 /// </remarks>
 public sealed class LoginsView : TableView
 {
-    /// <summary>What a login counts towards the quota: about what it takes in memory.</summary>
+    /// <summary>The bytes charged to the quota for each login. This approximates its size in memory.</summary>
     internal const int StoredBytesEach = 256;
 
     private const int RecordBytes = 40;

@@ -2,10 +2,10 @@ using System.Globalization;
 
 namespace RaftStore.Kv.Tables;
 
-/// <summary>An idempotency key that belongs to a session: <c>SESSION.SEQUENCE</c>, both whole numbers above 0. Its write is executed once or not at all,
-/// however late a retry arrives: once the result is forgotten, or the session has ended, the key is refused.</summary>
+/// <summary>An idempotency key that belongs to a session: <c>SESSION.SEQUENCE</c>, where both parts are positive integers. The write is executed at most once,
+/// however late a retry arrives. The key is refused once its result is evicted or its session has ended.</summary>
 /// <param name="Session">The id of the lease that serves as the session.</param>
-/// <param name="Sequence">Numbers the session's writes.</param>
+/// <param name="Sequence">The write's sequence number within the session.</param>
 public readonly record struct SessionKey(long Session, long Sequence)
 {
     /// <summary>Reads a key; null if it belongs to no session.</summary>
@@ -16,7 +16,7 @@ public readonly record struct SessionKey(long Session, long Sequence)
             ? new SessionKey(session, sequence) : null;
     }
 
-    /// <summary>The key as clients write it.</summary>
+    /// <summary>The key in the format that clients send.</summary>
     public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{Session}.{Sequence}");
 
     private static bool TryParse(ReadOnlySpan<char> text, out long number) =>

@@ -48,8 +48,7 @@ internal sealed class SettingsTable : Table
 }
 
 /// <summary>The cluster's settings as of one applied index.</summary>
-/// <remarks>
-/// One record per setting, in the order of their ids; those after <see cref="AlwaysStored"/> only if they are not at their default:
+/// <remarks>One record per setting, ordered by id. A setting with an id above <see cref="AlwaysStored"/> is omitted while it has its default value:
 /// <code>
 /// 0  u32  the setting's id
 /// 4  i64  its value
@@ -59,8 +58,8 @@ public sealed class SettingsView : TableView
 {
     internal const int RecordBytes = 12;
 
-    /// <summary>Settings with a higher id were added later. They are omitted while they have their default value, so that a state that does not use them has
-    /// the same hash and the same snapshot as in earlier versions.</summary>
+    /// <summary>Settings with a higher id were added later. They are omitted while they have their default value. This keeps state hashes and snapshots the
+    /// same as in older builds.</summary>
     internal const int AlwaysStored = 8;
 
     internal SettingsView(KvLimits limits)

@@ -12,6 +12,6 @@ internal abstract class Table
     internal abstract TableView Freeze();
 
     /// <summary>Restores one record from a snapshot, in the order of <see cref="TableView.Records"/>.</summary>
-    /// <returns>False if the record does not fit the table.</returns>
+    /// <returns>False if the record is invalid for this table.</returns>
     internal abstract bool TryRestore(ReadOnlySpan<byte> record);
 }

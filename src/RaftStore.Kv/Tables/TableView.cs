@@ -11,7 +11,7 @@ public abstract class TableView
     /// <summary>In a snapshot, each record follows its u32 length.</summary>
     internal const int RecordHeaderBytes = 4;
 
-    /// <summary>The longest record: the longest result of a command, and some data about it.</summary>
+    /// <summary>The maximum record size: the longest result of a command, plus metadata.</summary>
     internal const int MaxRecordBytes = HardLimits.MaxResultBytes + (1 << 20);
 
     /// <summary>Identifies the table in snapshots and in the state hash. An id is never reused for another table.</summary>
@@ -23,7 +23,6 @@ public abstract class TableView
     /// <summary>The number of records.</summary>
     internal abstract long Count { get; }
 
-    /// <summary>The table's records as snapshots store them, in an order that depends only on the contents. The bytes are valid until the next
-    /// record.</summary>
+    /// <summary>The table's records as snapshots store them, in a deterministic order. Each record is valid until the next is read.</summary>
     internal abstract IEnumerable<ReadOnlyMemory<byte>> Records();
 }

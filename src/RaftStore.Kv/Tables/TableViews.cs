@@ -13,7 +13,7 @@ internal sealed class TableViews : IEquatable<TableViews>
         }
     }
 
-    /// <summary>Creates empty tables, with the hash that they must match once they are loaded.</summary>
+    /// <summary>Creates empty tables with an expected hash. The tables must match that hash after loading.</summary>
     internal TableViews(UInt128 hash)
     {
         All = [];
@@ -26,7 +26,7 @@ internal sealed class TableViews : IEquatable<TableViews>
     /// <summary>The tables that are not empty. Hashes and snapshots omit empty tables, so that adding a new table changes neither.</summary>
     internal IEnumerable<TableView> Filled => All.Where(table => table.Count > 0);
 
-    /// <summary>A hash over the hashes of all filled tables.</summary>
+    /// <summary>A hash over the hashes of all non-empty tables.</summary>
     internal UInt128 Hash { get; }
 
     /// <summary>The table of that type.</summary>

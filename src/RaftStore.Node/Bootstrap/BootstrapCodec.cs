@@ -7,7 +7,7 @@ namespace RaftStore.Node.Bootstrap;
 /// <summary>Encodes and decodes a <see cref="BootstrapStatus"/>.</summary>
 public static class BootstrapCodec
 {
-    /// <summary>Maximum message length in bytes. <see cref="MaxInitialMembers"/> members with the longest names and addresses take less than half.</summary>
+    /// <summary>Maximum message length in bytes. <see cref="MaxInitialMembers"/> members with the longest names and addresses need under half of it.</summary>
     public const int MaxLengthBytes = 32 << 10;
 
     /// <summary>Maximum number of initial members. More voters would only make a cluster slower.</summary>

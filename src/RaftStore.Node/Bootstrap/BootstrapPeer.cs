@@ -1,7 +1,7 @@
 namespace RaftStore.Node.Bootstrap;
 
-/// <summary>The bootstrap state of one other initial member. Only messages from the peer's current run are trusted: they must echo a challenge that was
-/// generated after that run was first seen. Delayed messages from an earlier run echo an older challenge.</summary>
+/// <summary>The bootstrap state of one other initial member. Each time the peer restarts, this node generates a new challenge, and trusts only messages that
+/// echo it. This filters out delayed messages from before the restart.</summary>
 internal sealed class BootstrapPeer(Member member)
 {
     private ulong _incarnation;

@@ -6,24 +6,24 @@ namespace RaftStore.Node.Bootstrap;
 /// <para>An initial member is <i>empty</i>, then <i>forming</i> cluster c, then <i>formed</i>; the last two states are recorded in its identity on disk. The
 /// first initial member by name is the coordinator. Every initial member repeatedly sends its <see cref="BootstrapStatus"/> to every other.</para>
 /// <list type="number">
-/// <item>Once every initial member has met every other, all lists are equal and nobody is formed, the coordinator picks a random id c and durably becomes
-/// forming.</item>
-/// <item>An initial member that learns c from the coordinator durably becomes forming c. Its next status is the confirmation.</item>
-/// <item>Once every initial member has confirmed c, the coordinator durably becomes formed.</item>
-/// <item>An initial member forming c that meets a formed node of c durably becomes formed too, because a formed node proves that all have confirmed.</item>
+/// <item>The coordinator waits until all initial members have met each other, all lists are equal and no member is formed. It then picks a random id c and
+/// persists "forming c".</item>
+/// <item>An initial member that learns c from the coordinator persists "forming c". Its next status message confirms c.</item>
+/// <item>Once every initial member has confirmed c, the coordinator persists "formed".</item>
+/// <item>A member that is forming c persists "formed" when it meets a formed node of c, because such a node proves that all members have confirmed.</item>
 /// </list>
-/// <para>Only a formed node votes. <b>Why there are never two formed clusters with a quorum each:</b> let c be formed. Its coordinator was the first to be
-/// formed, and before that every initial member of c was durably forming c. Now let c' be another formed cluster whose list overlaps. Every initial member of
-/// c' was durably forming c' at some time, when it was not formed, because a formed node never changes again. An initial member that is forming c' has left c,
-/// and can no longer become formed in c: only messages from an earlier run of the coordinator could propose c a second time, and those are not trusted
-/// (<see cref="BootstrapPeer"/>). So no initial member that confirmed c' was or will be formed in c. If no disk was lost, this also holds for the coordinator
-/// of c, and so c was never formed: a contradiction. If the coordinator lost its disk while it alone was formed, c had a single member with a vote, which is
-/// not a quorum of two or more. If another member was formed too, it reports "formed", and c' never begins.</para>
+/// <para>Only a formed node votes. <b>Why two formed clusters never both have a quorum:</b> let c be formed. Its coordinator was formed first, after every
+/// initial member was durably forming c. Let c' be another formed cluster with an overlapping list. Every initial member of c' was once durably forming c'. It
+/// was not formed at that time, because "formed" is final. A member that is forming c' has left c and cannot return: only messages from an earlier run of the
+/// coordinator could propose c again, and they are not trusted (<see cref="BootstrapPeer"/>). So a member that confirmed c' is never formed in c. If no disk
+/// was lost, this includes the coordinator of c, so c was never formed: a contradiction. Now suppose that the coordinator lost its disk. If it was the only
+/// formed member, c had a single vote, and a quorum needs at least two. If another member was also formed, that member reports "formed", and c' never
+/// begins.</para>
 /// <para><b>Crashes:</b> a coordinator that restarts while forming continues with the same c. This is safe because c belongs to one list and one coordinator.
 /// So unless a disk is lost, only one id ever exists. If the list was changed meanwhile, the coordinator picks a new id, which is safe by the argument
 /// above.</para>
-/// <para><b>Lost disks:</b> an initial member stops if it is not formed and meets a formed cluster, other than its own, that has a member of its name. It may
-/// have voted under its old id before it lost its disk.</para> </remarks>
+/// <para><b>Lost disks:</b> an initial member that is not formed stops if it finds its own name in another formed cluster. The member may have lost its disk
+/// after voting under its old id.</para> </remarks>
 public sealed class BootstrapProtocol
 {
     private readonly string _name;
@@ -78,8 +78,8 @@ public sealed class BootstrapProtocol
     public bool Receive(BootstrapStatus status, long nowMs) =>
         string.Equals(status.To, _name, StringComparison.Ordinal) && Find(status.From) is { } peer && peer.Receive(status, nowMs, _random);
 
-    /// <summary>The status to return to the sender of <paramref name="status"/>. If the sender is not an initial member, the response shows the sender how its
-    /// list of initial members differs from this node's list.</summary>
+    /// <summary>The status to return to the sender of <paramref name="status"/>. A sender that is not an initial member also gets a response, so that it can
+    /// see how the two lists of initial members differ.</summary>
     public BootstrapStatus ResponseTo(BootstrapStatus status) =>
         Find(status.From) is null ? MakeStatus(status.From, challenge: 0, status.Challenge) : StatusFor(status.From);
 
@@ -156,8 +156,8 @@ public sealed class BootstrapProtocol
         Met = [.. _others.Where(IsMet).Select(other => other.Member.Name)],
     };
 
-    /// <summary>The id of the cluster that this node has durably confirmed for its list of initial members. The confirmation stays valid while another identity
-    /// is being written, because it only says that the node was durably forming the cluster at some time.</summary>
+    /// <summary>The cluster id that this node has durably confirmed for its list of initial members. A confirmation only states that the node was once durably
+    /// forming that cluster, so it stays valid while another identity is being written.</summary>
     private ClusterId ConfirmedCluster =>
         _identity is not null && InitialCluster.AreEqual(_identity.InitialMembers, _initialMembers)
             ? _identity.Cluster

@@ -3,7 +3,7 @@ namespace RaftStore.Node.Bootstrap;
 /// <summary>Explains in one sentence why a cluster is not formed yet, for status, health and the log. Problems that need an operator come first.</summary>
 internal static class BootstrapReport
 {
-    /// <summary>An initial member is reported as missing if it sends no message for this long, which is several rounds.</summary>
+    /// <summary>An initial member is reported as missing after this long (several rounds) without a message.</summary>
     private const long SilentAfterMs = 3000;
 
     public static string Describe(string name, Configuration initialMembers, ImmutableArray<BootstrapPeer> others, NodeIdentity? identity, long nowMs) =>

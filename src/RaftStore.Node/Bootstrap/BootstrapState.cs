@@ -3,7 +3,7 @@ using RaftStore.Node.Messages;
 namespace RaftStore.Node.Bootstrap;
 
 /// <summary>Tracks a node from its start until it belongs to a cluster. It turns discovery steps into transitions, and responds to probes. It does no I/O and
-/// reads no clock: the caller writes identities, sends messages and requests to join. Thread-safe.</summary>
+/// reads no clock: the caller writes the identities, and sends the messages and join requests. Thread-safe.</summary>
 public sealed class BootstrapState
 {
     private readonly Lock _gate = new();
@@ -19,7 +19,7 @@ public sealed class BootstrapState
 
     /// <summary>Initializes the state from the identity on disk.</summary>
     /// <param name="self">The node's name, incarnation and addresses.</param>
-    /// <param name="discovery">DNS discovery; null if the node was configured with initial members or with a cluster to join.</param>
+    /// <param name="discovery">DNS discovery; null if the initial members or a cluster to join are configured.</param>
     /// <param name="identity">The identity on disk; null if the disk is empty.</param>
     /// <param name="configured">The configured list of initial members; null for none.</param>
     public BootstrapState(PeerInfo self, PeerDiscovery? discovery, NodeIdentity? identity, Configuration? configured)

@@ -9,7 +9,7 @@ public sealed record BootstrapStatus
     /// <summary>The receiver's name.</summary>
     public required string To { get; init; }
 
-    /// <summary>A random number that changes each time the sender starts. It reveals a restart, in which the sender may have lost its disk.</summary>
+    /// <summary>A random number that changes each time the sender starts. It reveals restarts; a restarted sender may have lost its disk.</summary>
     public required ulong Incarnation { get; init; }
 
     /// <summary>Increases with every message of one <see cref="Incarnation"/>.</summary>
@@ -30,6 +30,6 @@ public sealed record BootstrapStatus
     /// <summary>True if the sender's cluster is formed.</summary>
     public required bool IsFormed { get; init; }
 
-    /// <summary>The initial members that the sender has met: they are alive, have the same list, and are not formed.</summary>
+    /// <summary>The initial members that the sender has verified to be alive, to have the same list, and not to be formed.</summary>
     public required ImmutableArray<string> Met { get; init; }
 }

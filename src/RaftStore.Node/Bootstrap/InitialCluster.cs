@@ -27,8 +27,8 @@ public static class InitialCluster
         return null;
     }
 
-    /// <summary>True if both configurations have the same initial members at the same addresses. Client addresses are ignored, because <c>--cluster</c> does
-    /// not give them.</summary>
+    /// <summary>True if both configurations have the same initial members at the same peer addresses. Client addresses are ignored, because <c>--cluster</c>
+    /// does not specify them.</summary>
     public static bool AreEqual(Configuration one, Configuration other) =>
         ReferenceEquals(one, other) || DescribeDifference(one, other, "this", "the other") is null;
 

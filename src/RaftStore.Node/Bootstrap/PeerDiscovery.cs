@@ -5,13 +5,13 @@ namespace RaftStore.Node.Bootstrap;
 /// <summary>Discovers the initial members or an existing cluster through DNS, for a node with an empty data directory. All initial members end up with the same
 /// list. It does no I/O and reads no clock: the caller sends the probes. Thread-safe.</summary>
 /// <remarks>
-/// <para>In each round the node probes every node that DNS lists, that it has met before, or that has probed it. Each responds with its <em>choice</em>: the
-/// list of initial members that it supports. A node chooses the list of a node that is already firm, or else the first N by name of all nodes it knows. It
-/// becomes <em>firm</em> once every node it knows has responded with the same choice, in a round that began after it made that choice. Only a firm node runs
-/// <see cref="BootstrapProtocol"/>.</para>
-/// <para><b>Why two different lists never both bootstrap if a node of one has probed a node of the other:</b> let m be firm on L, and x on L'. Let P be the
-/// moment when each last changed its choice. Say m has probed x. At that moment x's choice was L, so P(x) is later; and x knows m from the probe. So x gets m's
-/// choice after P(x), which is after P(m). That choice is L, not L', so x does not become firm. ADR 10 has the whole argument and its limits.</para>
+/// <para>In each round, a node probes the nodes listed in DNS, the nodes it has met before, and the nodes that have probed it. Each node responds with its
+/// <em>choice</em>: its proposed list of initial members. A node adopts the choice of a firm node if there is one, and otherwise chooses the first N known
+/// nodes by name. It becomes <em>firm</em> once all known nodes respond with the same choice, in a round that began after it made that choice. Only a firm node
+/// runs <see cref="BootstrapProtocol"/>.</para>
+/// <para><b>Why two lists cannot both bootstrap once a probe has linked them:</b> let m be firm on list L, and x on list L'. Let P(n) be the time when node n
+/// last changed its choice. Suppose m has probed x. At that time x's choice was L, so P(x) is later. The probe also made m known to x, so x gets m's choice
+/// after P(x), which is after P(m). That choice is L, not L', so x cannot become firm. ADR 10 has the full argument and its limits.</para>
 /// </remarks>
 public sealed class PeerDiscovery
 {
@@ -21,7 +21,7 @@ public sealed class PeerDiscovery
     /// <summary>A node is forgotten if DNS no longer lists it and it has been silent for this many milliseconds.</summary>
     public const long ForgottenAfterMs = 60_000;
 
-    /// <summary>A firm node starts over after this many rounds in which an initial member has a different choice or does not respond.</summary>
+    /// <summary>A firm node restarts discovery after an initial member has disagreed or failed to respond for this many rounds.</summary>
     private const int MaxDissentingRounds = 3;
 
     private readonly Lock _gate = new();
@@ -157,7 +157,7 @@ public sealed class PeerDiscovery
 
         if (_isFirm)
         {
-            // This node can join only after its bootstrap is aborted. Remember the members, because DNS may no longer list them then.
+            // This node can join only after its bootstrap is aborted. Remember the members, because DNS may stop listing them meanwhile.
             foreach (PeerInfo member in formed.Where(member => member.PeerAddress.Length > 0))
             {
                 _known[member.Name] = new Candidate(member.PeerAddress, nowMs) { Node = member };

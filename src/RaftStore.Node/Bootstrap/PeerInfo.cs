@@ -38,9 +38,9 @@ public sealed record PeerInfo
     /// <summary>True if the node has settled on <see cref="InitialMembers"/>, and keeps that list unless other nodes disagree.</summary>
     public bool IsFirm { get; init; }
 
-    /// <summary>The machine's IP addresses in the address family (IPv4 or IPv6) that the node does not listen on. DNS may list them, but probes fail.</summary>
+    /// <summary>The machine's IPv6 addresses if the node listens only on IPv4, or vice versa. DNS may list them, but probes to them fail.</summary>
     public IReadOnlyList<string> UnservedAddresses { get; init; } = [];
 
-    /// <summary>True if the node's cluster has a learner for the sender of the probe: an operator has added or replaced that member.</summary>
+    /// <summary>True if an operator has already added the probe's sender to this node's cluster, as a new or replacement learner.</summary>
     public bool ExpectsSender { get; init; }
 }

@@ -5,7 +5,7 @@ namespace RaftStore.Node.Codec;
 /// <summary>Converts admin requests and responses to and from their protobuf records.</summary>
 internal static class AdminCodec
 {
-    /// <summary>The result code that means that the receiver of the request is not the leader.</summary>
+    /// <summary>The result code for "the receiver is not the leader".</summary>
     private const uint NotLeader = uint.MaxValue;
 
     private const int MaxNameLength = 63;

@@ -2,13 +2,13 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Codec;
 
-/// <summary>Encodes and decodes forwarded commands and their results, many in a frame.</summary>
+/// <summary>Encodes and decodes frames of forwarded commands and frames of their results.</summary>
 internal static class ForwardCodec
 {
     /// <summary>The maximum size of a frame with several commands or results, in bytes. A larger command or result gets its own frame.</summary>
     public const int FrameBytes = 256 << 10;
 
-    /// <summary>The longest command that fits into a batch, and so into the log.</summary>
+    /// <summary>The maximum command length in bytes: a command must fit into one log batch.</summary>
     public const int MaxCommandBytes = EntryBatch.MaxLengthBytes - EntryBatch.HeaderBytes - EntryBatch.EntryHeaderBytes;
 
     private const int CommandHeaderBytes = 16;

@@ -3,8 +3,8 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Codec;
 
-/// <summary>Decodes and validates frames. Every message that it returns is well-formed, comes from the peer that it names, and is addressed to this node.
-/// Lengths are checked before anything is allocated, and no input makes it throw.</summary>
+/// <summary>Decodes and validates frames. Every decoded message is well-formed, names the connected peer as its sender, and is addressed to this node. The
+/// decoder checks lengths before it allocates, and never throws on bad input.</summary>
 /// <param name="cluster">This node's cluster; frames from other clusters are refused.</param>
 /// <param name="group">This replica's group.</param>
 internal sealed class FrameDecoder(ClusterId cluster, NodeId self, GroupId group = default)
@@ -14,7 +14,7 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self, GroupId group
     /// <summary>The length of the smallest batch that can follow a frame's head.</summary>
     private const int MinBatchBytes = EntryBatch.HeaderBytes + EntryBatch.EntryHeaderBytes;
 
-    /// <summary>Decodes one frame. The message keeps the frame's memory.</summary>
+    /// <summary>Decodes one frame. The message references the frame's memory.</summary>
     /// <returns>The error, or null if the frame is valid.</returns>
     public string? TryDecode(NodeId peer, PeerChannel channel, ReadOnlyMemory<byte> frame, out Message? message)
     {

@@ -2,8 +2,8 @@ using System.Buffers.Binary;
 
 namespace RaftStore.Node.Codec;
 
-/// <summary>Reads the fields of a message in order. It never throws. Reading past the end, or a value out of range, sets <see cref="IsBroken"/> and returns
-/// zeros, and the decoder refuses the frame after reading all fields.</summary>
+/// <summary>Reads the fields of a message in order. It never throws. A read past the end or an out-of-range value sets <see cref="IsBroken"/> and returns zero.
+/// The decoder checks the flag after reading all fields.</summary>
 internal ref struct FrameReader(ReadOnlyMemory<byte> message)
 {
     /// <summary>The largest index, term, time or offset accepted. Two such numbers can be added without an overflow.</summary>
@@ -49,7 +49,7 @@ internal ref struct FrameReader(ReadOnlyMemory<byte> message)
         return span.IsEmpty ? 0 : BinaryPrimitives.ReadUInt64LittleEndian(span);
     }
 
-    /// <summary>Reads a number from <paramref name="min"/> to <see cref="MaxNumber"/>.</summary>
+    /// <summary>Reads a number that must be between <paramref name="min"/> and <see cref="MaxNumber"/>.</summary>
     public long Number(long min = 0)
     {
         ReadOnlySpan<byte> span = Take(sizeof(long));

@@ -11,7 +11,7 @@ internal static class SnapshotChunkCodec
     public static byte[] EncodeMetadata(SnapshotMetadata metadata) => ProtobufMessages.Encode(WireRecords.ToRecord(metadata));
 
     /// <summary>Encodes one chunk.</summary>
-    /// <param name="fill">Fills the data; called once, on this thread.</param>
+    /// <param name="fill">Writes the chunk's data into the frame; called once, on this thread.</param>
     public static PeerFrame Encode(Envelope envelope, ReadOnlySpan<byte> metadata, long offsetBytes, int dataBytes, SpanFiller fill)
     {
         FrameWriter writer = new(FrameKind.InstallSnapshot, envelope, FixedBytes + metadata.Length + dataBytes);

@@ -8,11 +8,11 @@ namespace RaftStore.Node.Corruption;
 /// into quarantine. Event loop only.</summary>
 internal sealed class CorruptionChecker(LoopContext context, Applier applier) : LoopComponent
 {
-    /// <summary>How often each member reports its hash, even if it has not changed. This covers lost messages, new connections and idle clusters, for a few
-    /// dozen bytes per second and member.</summary>
+    /// <summary>How often each member reports its hash, even if the hash has not changed. Periodic reports cover lost messages, new connections and idle
+    /// clusters. They cost a few dozen bytes per second per member.</summary>
     private const int ReportMs = 1000;
 
-    /// <summary>How many of the newest indexes to remember: twice as many as a node records, because other members may be ahead.</summary>
+    /// <summary>How many recent indexes to track. This is twice the number of hashes that a node records, because other members may be ahead.</summary>
     private const int MaxIndexes = 2 * KvStore.MaxRecordedHashes;
 
     private readonly SortedDictionary<long, HashVotes> _votes = [];
@@ -178,7 +178,7 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
             return;
         }
 
-        // Corrupt members detect their own corruption. Until the timeout they may report the same hash again, which must not start a new dispute.
+        // Corrupt members quarantine themselves. Keep the votes until the timeout, so that a repeated report does not start a new dispute.
         if (isOver)
         {
             _votes.Remove(index);

@@ -5,8 +5,8 @@ using RaftStore.Node.Snapshots;
 namespace RaftStore.Node.Corruption;
 
 /// <summary>Persists the quarantine mark, and replaces a quarantined node's state with the leader's. Event loop only.</summary>
-/// <remarks> Once a repair begins, nothing is applied after the current batch. The leader's snapshot of that batch's last entry or a later entry replaces the
-/// state, and applying resumes. The log, term and vote are never touched, so this node keeps acknowledging and voting. The request does not use
+/// <remarks> Once a repair begins, nothing is applied after the current batch. The leader sends a snapshot that covers at least that batch. The snapshot
+/// replaces the state, and applying resumes. The log, term and vote are never touched, so this node keeps acknowledging and voting. The request does not use
 /// <see cref="PeerRpc"/>, because its response is a snapshot of many chunks. The request is repeated if the leader changes or no chunk arrives for a while. The
 /// mark is removed last, once the leader's snapshot is durable and loaded. A crash at any point leaves either the mark or a repaired state. </remarks>
 internal sealed class StateRepair : LoopComponent
@@ -35,7 +35,7 @@ internal sealed class StateRepair : LoopComponent
     private long _lastActivityMs;
     private long _retryAtMs;
 
-    /// <summary>Resumes a quarantine that an earlier run of the node left behind, if any.</summary>
+    /// <summary>Resumes the quarantine if the node was quarantined before it restarted.</summary>
     public StateRepair(
         LoopContext context,
         CorruptionChecker checker,
@@ -130,7 +130,7 @@ internal sealed class StateRepair : LoopComponent
                 return;
             }
 
-            // Repair when a snapshot is due: the log must not grow forever, but a snapshot of the corrupt state would spread the error.
+            // Repair when a snapshot is due: the log must not grow forever, but a snapshot of this state would spread the corruption.
             if (_isRequested || (_scheduler.IsDue && _context.Core.IsInContactWithLeader))
             {
                 Fetch();

@@ -13,7 +13,7 @@ public sealed record PeerIdentity(ClusterId Cluster, NodeId Id, string Name, str
 /// <summary>Decides whether to accept a handshake. It does no I/O.</summary>
 public static class HandshakeRules
 {
-    /// <summary>The versions of the peer protocol that this program supports. Each release also supports the previous version, so that a cluster can
+    /// <summary>The versions of the peer protocol that this program supports. Each release also supports the previous protocol version, so that a cluster can
     /// be upgraded node by node.</summary>
     public const uint MinVersion = 1;
 
@@ -201,11 +201,10 @@ public static class HandshakeRules
     };
 }
 
-/// <summary>The other side of a connection is not the expected node, or does not follow the protocol. The connection is closed; there are no other
-/// consequences.</summary>
+/// <summary>The remote end of a connection is not the expected node, or violates the protocol. The only effect is that the connection is closed.</summary>
 /// <param name="refusal">The reason, if the other side refused.</param>
 public sealed class HandshakeException(string message, HandshakeRefusal refusal = HandshakeRefusal.None) : Exception(message)
 {
-    /// <summary>Why the other side refused; none if this side did.</summary>
+    /// <summary>Why the other side refused; none if this side ended the handshake.</summary>
     public HandshakeRefusal Refusal { get; } = refusal;
 }

@@ -3,12 +3,12 @@ using RaftStore.Node.StateMachine;
 
 namespace RaftStore.Node.Jobs;
 
-/// <summary>Compacts expired history while the cluster is idle. Only log entries drop history or advance the cluster time, so that all nodes agree. If there
-/// are no writes, the leader appends empty entries for as long as history is due to expire. Event loop only.</summary>
+/// <summary>Compacts expired history while the cluster is idle. History is dropped and cluster time advances only through log entries, so that all nodes agree.
+/// If there are no writes, the leader appends empty entries while any history remains to expire. Event loop only.</summary>
 internal sealed class AutoCompactor(LoopContext context, JobProposer proposer, Applier applier) : LoopComponent
 {
-    /// <summary>The interval between entries that only drop history. An entry drops history in proportion to the time since the previous entry, capped at 32
-    /// ms, so a longer interval would compact more slowly.</summary>
+    /// <summary>The interval between entries that only drop history. The amount dropped is proportional to the time since the previous entry, up to 32 ms. A
+    /// longer interval would therefore compact more slowly.</summary>
     private const int DropIntervalMs = 32;
 
     /// <summary>The minimum interval between entries that only advance the time. History may be kept a second longer than necessary.</summary>

@@ -10,8 +10,8 @@ internal sealed class JobProposer(LoopContext context, LogState log, Applier app
     private readonly ReadOnlyMemory<byte>[] _command = new ReadOnlyMemory<byte>[1];
     private EntryId _last;
 
-    /// <summary>True if this node leads, its state includes everything from before its term, and this job's last command is applied. The job may then act on
-    /// what the state shows.</summary>
+    /// <summary>True if this node is the leader and has applied both the entries of earlier terms and this job's last command. The job may then act on the
+    /// current state.</summary>
     public bool IsFree => context.IsLeader && applier.Store is not null && applier.Last.Term == context.Core.Term
         && (_last.Term != context.Core.Term || _last.Index <= applier.Last.Index);
 

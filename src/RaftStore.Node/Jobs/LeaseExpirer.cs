@@ -11,11 +11,11 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
     /// TTL.</summary>
     private const int TimeIntervalMs = 1000;
 
-    /// <summary>The minimum number of leases and keys that one entry may expire. Small entries let other writes through when thousands are due at
-    /// once.</summary>
+    /// <summary>The smallest limit on how many leases and keys one entry expires. A small limit keeps other writes from stalling when thousands of leases
+    /// expire at once.</summary>
     private const int MinWork = 16;
 
-    /// <summary>An entry may expire one more lease or key per such interval that the oldest lease is overdue, so that expiry keeps up.</summary>
+    /// <summary>An entry's limit grows by one lease or key for every this many milliseconds that expiry is overdue, so that expiry catches up.</summary>
     private const int OverdueMsPerWork = 8;
 
     private long _seenIndex = -1;
@@ -34,7 +34,7 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
             return;
         }
 
-        // The new entry's cluster time decides what expires. That time is at least this estimate, as the last entry was sealed before it was applied.
+        // The new entry's cluster time decides what expires. This estimate is a lower bound, because the last entry was sealed before it was applied.
         long idleMs = context.NowMs - _seenMs;
         long overdueMs = applier.ClusterTimeMs + idleMs - store.ExpiryMs(context.Core.Term);
         if (overdueMs >= 0 || (store.HasLeases && idleMs >= TimeIntervalMs))

@@ -4,8 +4,8 @@ using RaftStore.Node.StateMachine;
 
 namespace RaftStore.Node.Jobs;
 
-/// <summary>On the leader: keeps the setting <c>memoryQuotaBytes</c> at what the voter with the least memory can hold. Event loop only.</summary>
-/// <remarks>While a voter has not responded to this leader, the quota may fall but not rise: that voter may have the least memory.</remarks>
+/// <summary>On the leader: sets <c>memoryQuotaBytes</c> to the largest quota that every voter has memory for. Event loop only.</summary>
+/// <remarks>Until all voters have responded to this leader, the quota may fall but not rise, because a missing voter may have the least memory.</remarks>
 internal sealed class QuotaUpdater(LoopContext context, PeerRpc rpc, JobProposer proposer, Applier applier) : LoopComponent
 {
     private const int IntervalMs = 1000;

@@ -3,8 +3,8 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Loop;
 
-/// <summary>The event loop's input queue. Any thread adds; the loop takes everything at once by swapping two arrays under a short lock. Requests are limited by
-/// count and bytes, frames by bytes. Other inputs need no limit, as they report the completion of bounded work.</summary>
+/// <summary>The event loop's input queue. Any thread may add inputs. The loop takes them all at once, by swapping two arrays under a short lock. Requests are
+/// limited by count and bytes, frames by bytes. Other inputs are completions of work that is already limited.</summary>
 internal sealed class InputQueue(NodeOptions options)
 {
     /// <summary>Maximum bytes of waiting frames: eight peers with a full window of 8 MiB each. Further frames are dropped, which the protocol handles like any
@@ -85,7 +85,7 @@ internal sealed class InputQueue(NodeOptions options)
         }
     }
 
-    /// <summary>Adds forwarded writes. If they exceed a limit, they are queued with the reason, and the event loop sends the refusal.</summary>
+    /// <summary>Adds forwarded writes. Writes that exceed a limit are queued with a refusal reason, and the event loop sends the refusal.</summary>
     /// <returns>False if they were dropped because too many bytes are waiting.</returns>
     public bool TryAdd(ForwardRequest request, int frameBytes)
     {
@@ -244,7 +244,7 @@ internal sealed class InputQueue(NodeOptions options)
         _filling[_filled++] = input;
         if (_isLoopWaiting && wakesLoop)
         {
-            // Wake the event loop only once, however much arrives before it runs.
+            // Wake the event loop only once, even if more inputs arrive before it runs.
             _isLoopWaiting = false;
             Monitor.Pulse(_gate);
         }

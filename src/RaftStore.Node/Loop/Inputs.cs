@@ -2,7 +2,7 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Loop;
 
-/// <summary>Writes that another member forwarded, with the refusal reason if they must be refused.</summary>
+/// <summary>Writes forwarded by another member. The refusal reason is set if they exceed a limit.</summary>
 internal sealed record ForwardInput(ForwardRequest Request, RefusalReason Refusal);
 
 /// <summary>The log writer has finished a request.</summary>

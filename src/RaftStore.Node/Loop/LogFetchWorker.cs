@@ -1,7 +1,7 @@
 namespace RaftStore.Node.Loop;
 
-/// <summary>Reads old log entries from disk for followers that need them, piece by piece, in the order in which the core asks. It has its own thread, so that
-/// neither the event loop nor the log waits for it; in a simulation, the simulator calls it.</summary>
+/// <summary>Reads old log entries from disk for lagging followers, one piece at a time, in request order. The worker has its own thread, so that it blocks
+/// neither the event loop nor log writes. In a simulation, the simulator drives it.</summary>
 public sealed class LogFetchWorker
 {
     private readonly object _gate = new();
@@ -82,7 +82,7 @@ public sealed class LogFetchWorker
         return true;
     }
 
-    /// <summary>Queues a request from the core, which makes one at a time for each follower.</summary>
+    /// <summary>Queues a request from the core. The core has at most one pending request per follower.</summary>
     internal void Enqueue(LogFetchRequest request)
     {
         lock (_gate)

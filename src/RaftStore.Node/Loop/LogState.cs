@@ -6,7 +6,7 @@ internal sealed class LogState
     /// <summary>A record's header and padding, plus the batch's own header.</summary>
     private const int RecordOverheadBytes = 128;
 
-    /// <summary>Caps the shortfall that one large value can cause, so that the value does not block many small writes for long.</summary>
+    /// <summary>The maximum shortfall to record, so that one large value that does not fit cannot block small writes for long.</summary>
     private const long MaxShortfallBytes = 1 << 20;
 
     /// <summary>The disk counts as nearly full once the log can grow by only this many segments. Writes need that space while a snapshot is written.</summary>
@@ -32,8 +32,8 @@ internal sealed class LogState
     /// <summary>The log's length since the last purge, in bytes.</summary>
     public long LengthBytes { get; private set; }
 
-    /// <summary>False while the disk is full. Either new entries would use up the reserve and no preallocation is pending, or a snapshot of the state would no
-    /// longer fit.</summary>
+    /// <summary>False while the disk is full. It is full if a snapshot of the state would no longer fit, or if new entries would use up the reserve and no
+    /// preallocation is pending.</summary>
     public bool HasSpace => Shortage is null && (IsPreallocating || _reservedBytes >= _reserveBytes + _shortfallBytes);
 
     /// <summary>How much disk space is missing for a snapshot of the state; null if there is enough.</summary>
@@ -57,14 +57,14 @@ internal sealed class LogState
     /// <summary>True while the log's thread is preallocating space. Entries that do not fit can wait for it.</summary>
     public bool IsPreallocating { get; private set; }
 
-    /// <summary>True if this many bytes fit beside the pending writes without using the reserve. If not, they may fit once the pending writes
-    /// complete.</summary>
+    /// <summary>True if the log has space for the pending writes plus this many bytes, without using the reserve. If not, the bytes may fit once the pending
+    /// writes complete.</summary>
     /// <param name="bytes">An upper bound of the log space needed.</param>
     /// <param name="freesSpace">True for commands that let the store shrink; they may use half of the reserve.</param>
     public bool HasSpaceFor(long bytes, bool freesSpace = false) => Leaves(freesSpace ? _reserveBytes / 2 : _reserveBytes, bytes);
 
-    /// <summary>Returns how many of these batches fit, counting from the first. A follower may use three quarters of its reserve; a leader uses at most half. A
-    /// leader that knows that this follower is short of space sends only commands that free space, besides the entries already in flight.</summary>
+    /// <summary>Returns how many of these batches fit, counting from the first. A follower may use three quarters of its reserve; a leader uses at most half.
+    /// Once the leader learns that this follower is short of space, it sends only commands that free space. Other entries may already be in flight.</summary>
     public int CountThatFits(ImmutableArray<EntryBatch> batches)
     {
         int count = 0;
@@ -85,12 +85,12 @@ internal sealed class LogState
         return count;
     }
 
-    /// <summary>Records that this many bytes did not fit although nothing was pending. The disk counts as full until they would fit.</summary>
+    /// <summary>Records that this many bytes did not fit even with no writes pending. The disk counts as full until that much space is free.</summary>
     public void RecordShortfall(long bytes) => _shortfallBytes = Math.Max(_shortfallBytes, Math.Min(bytes, MaxShortfallBytes));
 
-    /// <summary>Maximum log space that a batch or command of that length may take.</summary>
-    /// <remarks>A record has a header, and if it does not fit into the rest of a segment, that rest is lost. The reserve covers this loss for small records;
-    /// large records count twice.</remarks>
+    /// <summary>Maximum log space that a batch or command of the given length may take.</summary>
+    /// <remarks>Each record has a header. If a record does not fit in the current segment, the rest of the segment is wasted. The reserve covers this waste for
+    /// small records; large records count twice.</remarks>
     public static long CostOf(long bytes) => RecordOverheadBytes + (bytes > EntryBatch.SealBytes ? 2 * bytes : bytes);
 
     /// <summary>Passes a request to the log's thread and returns at once.</summary>
@@ -131,7 +131,7 @@ internal sealed class LogState
         }
     }
 
-    /// <summary>Polls the free space. A node that refuses every write gets no log completions that would report the free space.</summary>
+    /// <summary>Polls the free space. Log completions normally report it, but there are none while the node refuses every write.</summary>
     public void RefreshSpace() => Reserved(_writer.ReservedBytes, _writer.IsPreallocating);
 
     /// <summary>The minimum number of log bytes that a snapshot of the current state would free. Only whole segments are deleted.</summary>
@@ -150,15 +150,15 @@ internal sealed class LogState
     /// <summary>Entries after this index can be read from disk.</summary>
     public long BaseIndex => _writer.Reader.Base.Index;
 
-    /// <summary>Deletes log segments that were retained for followers, as far as the snapshot at <paramref name="index"/> covers them. Entries after
-    /// <paramref name="neededAfter"/> stay.</summary>
+    /// <summary>Deletes log segments that were retained for followers and are covered by the snapshot at <paramref name="index"/>. Entries after
+    /// <paramref name="neededAfter"/> are kept.</summary>
     public void Release(long index, long neededAfter) => _writer.RequestPurge(index, neededAfter);
 
-    /// <summary>Purges the log after a durable snapshot up to <paramref name="index"/>. Followers that are behind still need the entries after
-    /// <paramref name="neededAfter"/>.</summary>
+    /// <summary>Purges the log up to the durable snapshot at <paramref name="index"/>. Entries after <paramref name="neededAfter"/> are kept for lagging
+    /// followers.</summary>
     public void Purge(long index, long neededAfter)
     {
-        // Pending requests may still report the length from before the purge, which must not trigger another snapshot.
+        // Ignore the log length that pending requests report. It may predate the purge, and would trigger another snapshot.
         _purgedAfter = _newest;
         LengthBytes = 0;
         _writer.RequestPurge(index, neededAfter);

@@ -1,7 +1,7 @@
 namespace RaftStore.Node.Loop;
 
 /// <summary>One responsibility of the event loop, listed in <see cref="Runtime.LoopComponents"/>. A component overrides the methods that it needs. An iteration
-/// calls the methods in the order below, and calls one method on all components before the next method. Event loop only.</summary>
+/// calls the methods in the order below, each on all components before moving to the next method. Event loop only.</summary>
 internal abstract class LoopComponent
 {
     /// <summary>Registers the component's input handlers. Called once.</summary>

@@ -72,10 +72,10 @@ internal sealed class LoopContext
         }
     }
 
-    /// <summary>Counts a caller that has stopped waiting. The input queue is told at the end of the iteration.</summary>
+    /// <summary>Counts a caller that has stopped waiting. The input queue is updated at the end of the iteration.</summary>
     public void ReleaseWaiter() => _releasedWaiters++;
 
-    /// <summary>Releases a write's bytes. The input queue is told at the end of the iteration.</summary>
+    /// <summary>Releases a write's bytes. The input queue is updated at the end of the iteration.</summary>
     public void ReleaseBytes(WriteWaiter write)
     {
         _releasedBytes += write.HeldBytes;

@@ -2,7 +2,7 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Loop;
 
-/// <summary>Request-response calls between members, with deadlines and deduplication. It allocates per request, so it is meant for rare requests: forwarded
+/// <summary>Request-response calls between members, with deadlines and deduplication. Each call allocates, so use this class only for rare requests. Forwarded
 /// writes and snapshots have their own protocols. Event loop only.</summary>
 internal sealed class PeerRpc(LoopContext context) : LoopComponent
 {
@@ -46,9 +46,9 @@ internal sealed class PeerRpc(LoopContext context) : LoopComponent
         }
     }
 
-    /// <summary>Deduplicates a request that must not be executed twice. A frame may arrive twice, and the second attempt would fail because of the
-    /// first.</summary>
-    /// <returns>False for a duplicate. The original's response is then resent, or is sent once it is ready.</returns>
+    /// <summary>Deduplicates a request that must not be executed twice. A frame may arrive twice, and the duplicate would fail because the original has taken
+    /// effect.</summary>
+    /// <returns>False for a duplicate. The original response is then resent, or sent once it is ready.</returns>
     public bool TryAccept(PeerRpcRequest request)
     {
         if (_accepted.Exists(other => IsSame(other, request.From, request.Id)))

@@ -1,14 +1,14 @@
 namespace RaftStore.Node.Loop;
 
-/// <summary>Generates request ids that do not repeat across restarts, so that a late response to an earlier run matches no current request. An id's lower half
-/// is a counter. The upper half is random for each run, and changes when the counter overflows.</summary>
+/// <summary>Generates request ids that do not repeat across restarts, so that a late response from before a restart matches no current request. An id's lower
+/// half is a counter. The upper half is random for each run, and changes when the counter overflows.</summary>
 internal sealed class RequestIdGenerator
 {
     private ulong _random;
     private ulong _run;
     private uint _next;
 
-    /// <summary>Seeds the upper half of the ids from everything that distinguishes this run.</summary>
+    /// <summary>Seeds the upper half of the ids from the values that differ between runs of the node.</summary>
     public RequestIdGenerator(RaftOptions options, RaftInitialState initial)
     {
         _random = Mix(options.Seed);

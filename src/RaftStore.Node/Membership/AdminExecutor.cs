@@ -8,7 +8,7 @@ namespace RaftStore.Node.Membership;
 /// state. A change that has to wait for an earlier one is retried until its deadline. Event loop only.</summary>
 internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepair repair) : LoopComponent
 {
-    /// <summary>The maximum number of tasks. Further requests from other members are refused. Admin requests are rare, so a few are enough.</summary>
+    /// <summary>The maximum number of tasks. Further requests from other members are refused. Admin requests are rare, so a low limit is enough.</summary>
     private const int MaxTasks = 64;
 
     private readonly List<AdminTask> _tasks = [];
@@ -21,7 +21,7 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
 
     /// <summary>Executes an action, now or when it becomes possible. <paramref name="callback"/> receives the outcome, or null if nothing was done because this
     /// node no longer leads.</summary>
-    /// <param name="isRepeated">True if the request also went to the leader of an earlier term, which may have executed it.</param>
+    /// <param name="isRepeated">True if the request is a retry, and the leader of an earlier term may have executed it.</param>
     public void Begin(AdminAction action, bool isRepeated, long deadlineMs, Action<AdminOutcome?> callback)
     {
         AdminTask task = new(action, isRepeated, deadlineMs, callback) { Term = context.Core.Term };
@@ -73,7 +73,7 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
         }
     }
 
-    /// <summary>Handles another member's request. A repair must be addressed to this node. Any other action is executed only if this node leads in exactly the
+    /// <summary>Handles another member's request. A repair must be addressed to this node. Any other action runs only if this node is the leader of the
     /// request's term, because the sender may retry with a later leader.</summary>
     private void Handle(AdminRequest request)
     {
@@ -84,7 +84,7 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
 
         if (request.Action is ChangeMembership && request.Term <= _termAtStart)
         {
-            // An earlier run of this node may have led that term and started the change.
+            // Before it restarted, this node may have been the leader of that term and started the change.
             Respond(request, new AdminOutcome(AdminResult.Unknown, NodeId.None));
             return;
         }
@@ -211,8 +211,8 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
         _ => throw new NotSupportedException($"Unknown stage {task.Stage}."),
     };
 
-    // A change is finished once its entry is applied here in the term that appended it, and the configuration is no longer joint. If the term ended
-    // before that, a later leader may or may not have kept the entry.
+    // A change is finished once this node has applied its entry and the configuration is no longer joint. If the term ends first, the outcome is unknown: a
+    // later leader may or may not keep the entry.
     private AdminOutcome? OutcomeOfChange(AdminTask task)
     {
         RaftNode core = context.Core;
@@ -244,7 +244,7 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
 }
 
 /// <summary>An admin action that this node is executing. Event loop only.</summary>
-/// <param name="isRepeated">True if the request also went to the leader of an earlier term, which may have executed it.</param>
+/// <param name="isRepeated">True if the request is a retry, and the leader of an earlier term may have executed it.</param>
 /// <param name="deadlineMs">When the caller stops waiting.</param>
 /// <param name="callback">Receives the outcome; null if nothing was done because this node does not lead in that term.</param>
 internal sealed class AdminTask(AdminAction action, bool isRepeated, long deadlineMs, Action<AdminOutcome?> callback)

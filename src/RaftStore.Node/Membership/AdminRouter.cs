@@ -3,13 +3,13 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Membership;
 
-/// <summary>Routes local admin requests: to <see cref="AdminExecutor"/> if this node is responsible, otherwise to the leader or to the member to repair. A
+/// <summary>Routes local admin requests: to <see cref="AdminExecutor"/> if this node is responsible, otherwise to the leader or the member being repaired. A
 /// request that has to wait for a leader is retried until its deadline. Event loop only.</summary>
-/// <remarks> If the leader is lost, the change is retried with the next one. This is safe: a request is valid for one term, and once a later leader's first
-/// entry commits, no other entry of an earlier term can commit. So the later leader either finds the change done, or starts it. </remarks>
+/// <remarks> If the leader is lost, the change is retried with the next one. This is safe because a request is valid for only one term. Once the new leader
+/// commits its first entry, no further entry of an earlier term can commit. So the new leader either finds the change done, or starts it. </remarks>
 internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderless, PeerRpc rpc, AdminExecutor executor) : LoopComponent
 {
-    /// <summary>The maximum number of pending requests. Admin requests are rare, so a few are enough.</summary>
+    /// <summary>The maximum number of pending requests. Admin requests are rare, so a low limit is enough.</summary>
     private const int MaxRequests = 64;
 
     private readonly List<PendingAdminRequest> _requests = [];
@@ -48,7 +48,7 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
             }
             else if (leaderless.HasExpired && !pending.IsRepeated && pending.Action is not RepairState)
             {
-                // Repairs are exempt: the member to repair decides whether it can proceed.
+                // Repairs are exempt: the quarantined member decides whether its repair can proceed.
                 End(pending, new AdminOutcome(AdminResult.NoLeader, pending.Member));
             }
         }
@@ -79,7 +79,7 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
         }
     }
 
-    /// <summary>No request is pending by now, because <see cref="PeerRpc"/> and <see cref="AdminExecutor"/> stop first.</summary>
+    /// <summary>No request is in progress at this point, because <see cref="PeerRpc"/> and <see cref="AdminExecutor"/> stop first.</summary>
     public override void Stop()
     {
         while (_requests.Count > 0)
@@ -184,7 +184,7 @@ internal sealed class PendingAdminRequest(AdminInput input)
 
     public long NotBeforeMs { get; set; }
 
-    /// <summary>The term of the last leader that was lost while it had this request; 0 for none. The request is not sent again in that term.</summary>
+    /// <summary>The last term whose leader was lost before it responded to this request; 0 for none. The request is not resent in that term.</summary>
     public long LostTerm { get; set; }
 
     /// <summary>True if a former leader may have executed the request.</summary>

@@ -14,7 +14,7 @@ internal sealed record RepairState(NodeId Member, bool Trusts) : AdminAction;
 
 /// <summary>Asks the leader of the given term to execute an action. A repair request goes to the quarantined member instead.</summary>
 /// <param name="TimeoutMs">How long the sender waits for the response, in milliseconds.</param>
-/// <param name="IsRepeated">True if the request also went to the leader of an earlier term, which may have executed it.</param>
+/// <param name="IsRepeated">True if the request is a retry, and the leader of an earlier term may have executed it.</param>
 internal sealed record AdminRequest(NodeId From, NodeId To, long Term, ulong Id, long TimeoutMs, bool IsRepeated, AdminAction Action)
     : PeerRpcRequest(From, To, Term, Id);
 

@@ -35,7 +35,7 @@ public sealed record AdminRequestRecord
     [ProtoMember(7)]
     public uint? TransferTo { get; init; }
 
-    /// <summary>True if the request also went to the leader of an earlier term, which may have executed it.</summary>
+    /// <summary>True if the request is a retry, and the leader of an earlier term may have executed it.</summary>
     [ProtoMember(8)]
     public bool IsRepeated { get; init; }
 

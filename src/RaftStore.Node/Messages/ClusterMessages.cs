@@ -1,6 +1,6 @@
 namespace RaftStore.Node.Messages;
 
-/// <summary>Asks the leader what it knows of the cluster.</summary>
+/// <summary>Asks the leader for its view of the cluster.</summary>
 internal sealed record ClusterStatusRequest(NodeId From, NodeId To, long Term, ulong Id) : PeerRpcRequest(From, To, Term, Id);
 
 /// <summary>The response to a cluster status request. The view is null if the responder is not the leader.</summary>

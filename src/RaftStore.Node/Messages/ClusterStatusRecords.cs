@@ -72,7 +72,7 @@ public sealed record MemberStatusRecord
     [ProtoMember(6)]
     public bool IsCaughtUp { get; init; }
 
-    /// <summary>How many bytes of the snapshot in transfer the member has acknowledged.</summary>
+    /// <summary>Bytes of the snapshot that the member has acknowledged so far.</summary>
     [ProtoMember(7)]
     public long SnapshotHeldBytes { get; init; }
 

@@ -30,8 +30,8 @@ internal enum ForwardOutcome : byte
 /// <param name="TimeoutMs">How much longer the caller waits, in milliseconds.</param>
 internal readonly record struct ForwardedCommand(ulong Id, uint TimeoutMs, ReadOnlyMemory<byte> Command);
 
-/// <summary>Commands for the leader of exactly <paramref name="Term"/>. Any other node, or the same node in another term, refuses them, so a late or repeated
-/// frame does no harm.</summary>
+/// <summary>Commands for the leader of exactly <paramref name="Term"/>. The receiver refuses the commands unless it is the leader of that term, so a late or
+/// repeated frame does no harm.</summary>
 /// <param name="CommandBytes">The total length of the commands.</param>
 internal sealed record ForwardRequest(NodeId From, NodeId To, long Term, IReadOnlyList<ForwardedCommand> Commands, long CommandBytes)
     : Message(From, To, Term);
@@ -39,11 +39,11 @@ internal sealed record ForwardRequest(NodeId From, NodeId To, long Term, IReadOn
 /// <summary>The outcome of one forwarded command.</summary>
 internal readonly record struct ForwardedResult(ulong Id, ForwardOutcome Outcome, KvResult Result);
 
-/// <summary>Asks the leader of <paramref name="Term"/> for overdue responses to commands forwarded in that term. It uses the same connection as the commands,
-/// so that it arrives after them.</summary>
+/// <summary>Asks the leader of <paramref name="Term"/> for overdue responses to commands forwarded in that term. The query uses the same connection as the
+/// commands, so that it arrives after them.</summary>
 internal sealed record ForwardQuery(NodeId From, NodeId To, long Term, IReadOnlyList<ulong> Ids) : Message(From, To, Term)
 {
-    /// <summary>The maximum number of ids in one query. Their responses, of at most 2 KiB each, must not delay heartbeats on the control channel.</summary>
+    /// <summary>The maximum number of ids in one query. The responses (up to 2 KiB each) must not delay heartbeats on the control channel.</summary>
     public const int MaxIds = 128;
 }
 

@@ -4,7 +4,7 @@ using ProtoBuf;
 namespace RaftStore.Node.Messages;
 
 /// <summary>The first message on a connection, from the node that opened it.</summary>
-/// <remarks>Every version must be able to read this request and its response, to find out which version both support. Never remove a field or reuse its
+/// <remarks>Every release must be able to read this request and its response, because they negotiate the protocol version. Never remove a field or reuse its
 /// number.</remarks>
 [ProtoContract]
 public sealed record HandshakeRequest
@@ -68,6 +68,6 @@ public enum HandshakeChannel
     /// <summary>The bootstrap protocol. Instead of frames, both sides send <see cref="BootstrapMessage"/>s.</summary>
     Bootstrap = 4,
 
-    /// <summary>A probe. The response describes the acceptor and ends the connection.</summary>
+    /// <summary>A probe. The acceptor describes itself in the response and closes the connection.</summary>
     Probe = 5,
 }

@@ -11,7 +11,7 @@ public sealed record HandshakeResponse
     [ProtoMember(1)]
     public HandshakeRefusal Refusal { get; init; }
 
-    /// <summary>The reason in words, for the log of the node that was refused.</summary>
+    /// <summary>A human-readable reason, which the refused node logs.</summary>
     [ProtoMember(2), DefaultValue("")]
     public string Reason { get; init; } = "";
 
@@ -39,8 +39,8 @@ public sealed record HandshakeResponse
     [ProtoMember(8)]
     public NodeStage Stage { get; init; }
 
-    /// <summary>A random number that changes each time the acceptor starts. It shows whether two responses with the same name come from one node or from
-    /// two.</summary>
+    /// <summary>A random number that changes each time the acceptor starts. It shows whether two responses with the same name come from the same
+    /// process.</summary>
     [ProtoMember(9, DataFormat = DataFormat.FixedSize)]
     public ulong Incarnation { get; init; }
 
@@ -118,7 +118,7 @@ public enum HandshakeRefusal
     /// <summary>The acceptor has not formed its cluster yet. Try again.</summary>
     Forming = 6,
 
-    /// <summary>The acceptor cannot take the connection now. Try again.</summary>
+    /// <summary>The acceptor is too busy to accept the connection. Try again.</summary>
     Busy = 7,
 
     /// <summary>The sender was removed from the cluster, by a committed entry.</summary>

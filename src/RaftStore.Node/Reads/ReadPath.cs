@@ -8,8 +8,8 @@ namespace RaftStore.Node.Reads;
 /// a read may only use a ReadIndex that was requested after it arrived. Event loop only.</summary>
 internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, Applier applier) : LoopComponent
 {
-    /// <summary>Maximum number of separate groups of confirmed reads while this node catches up. At the limit, a new group joins the previous group and waits
-    /// for the higher index.</summary>
+    /// <summary>Maximum number of groups of confirmed reads that wait for this node to catch up. At the limit, a new group is merged with the previous group,
+    /// and both wait for the higher index.</summary>
     public const int MaxConfirmedGroups = 64;
 
     private readonly List<Confirmed> _confirmed = [];
@@ -80,7 +80,7 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
             Finish(read, RefusalReason.NoLeader);
         }
 
-        // Shutdown waits for pending requests, and the revision that these reads want may never come.
+        // Shutdown waits for pending requests, and these reads might wait forever for their revision.
         if (context.Inputs.IsClosed)
         {
             _revisions.Refuse(RefusalReason.ShuttingDown);

@@ -1,7 +1,7 @@
 namespace RaftStore.Node.Recovery;
 
-/// <summary>Chooses the revision at which a store continues after a restore, a recovery or an import. Clients remember revisions, fencing tokens and lease ids
-/// of the abandoned history, so none of them may be issued again.</summary>
+/// <summary>Chooses the revision at which a store continues after a restore, a recovery or an import. Clients may still hold revisions, fencing tokens and
+/// lease ids from the abandoned history, so these numbers must never be reused.</summary>
 /// <remarks>The old history may have continued after the backup, and the same backup may have been restored before. Neither is recorded, so the revision is
 /// derived from the wall clock. A later fork starts above all revisions of an earlier fork, unless the earlier fork averaged <see cref="RevisionsPerMs"/>
 /// revisions per millisecond or more.</remarks>
@@ -14,7 +14,7 @@ public static class HistoryFork
     /// restores.</summary>
     public const long MaxRequested = 1L << 50;
 
-    /// <summary>The minimum clock-based revision, in case the clock was never set. It equals a week of 1,600 writes a second.</summary>
+    /// <summary>The minimum clock-based revision, in case the clock was never set. It equals one week at 1,600 writes per second.</summary>
     private const long MinClock = 1_000_000_000;
 
     /// <summary>At this rate, revisions stay below 10^14 until 2040. Some etcd clients use Lua 5.1, which prints larger numbers with an exponent.</summary>
@@ -23,7 +23,7 @@ public static class HistoryFork
     /// <summary>The start of 2025, in Unix milliseconds.</summary>
     private const long EpochMs = 1_735_689_600_000;
 
-    /// <summary>Returns a number above any that the old history can have reached.</summary>
+    /// <summary>Returns a revision or log index higher than any that the old history could have reached.</summary>
     /// <param name="last">The old history's last known revision or log index; at least 0.</param>
     /// <param name="unixTimeMs">The wall clock.</param>
     /// <param name="bump">How far to advance, at least 0; null to derive it from the clock.</param>

@@ -6,8 +6,8 @@ using RaftStore.Storage.Snapshots;
 namespace RaftStore.Node.Recovery;
 
 /// <summary>A new cluster with one member, made from the state of another cluster: from a backup, or from a surviving node after quorum loss.</summary>
-/// <remarks>The new cluster id keeps out every member and file of the old cluster. The revision continues as <see cref="HistoryFork"/> chooses, and all earlier
-/// revisions are compacted, so clients that hold an old revision must read the store again.</remarks>
+/// <remarks>The cluster gets a new id, so it rejects all members and files of the old cluster. <see cref="HistoryFork"/> chooses the first revision. All
+/// earlier revisions are compacted, so clients that hold an old revision must read the store again.</remarks>
 /// <param name="Cluster">The new cluster's id.</param>
 /// <param name="Name">The name of its only member.</param>
 /// <param name="PeerAddress">That member's peer address, host:port.</param>
@@ -22,7 +22,7 @@ public sealed record NewCluster(ClusterId Cluster, string Name, string PeerAddre
     /// <summary>The only member's id. Ids must not be reused within a cluster, but this cluster is new.</summary>
     private static readonly NodeId OnlyMember = new(1);
 
-    /// <summary>The command line that starts the member. Unless its address is a loopback address, a line about TLS follows.</summary>
+    /// <summary>The command line that starts the member. A note about TLS is appended unless the member uses a loopback address.</summary>
     /// <param name="path">The member's data directory.</param>
     public string StartCommand(string path)
     {
@@ -49,10 +49,10 @@ public sealed record NewCluster(ClusterId Cluster, string Name, string PeerAddre
             : null;
     }
 
-    /// <summary>Creates the data directory of the only member: a snapshot of the state, an empty log, and last the identity, so that a node refuses to start
-    /// from an unfinished directory.</summary>
+    /// <summary>Creates the member's data directory with a snapshot of the state, an empty log and the identity. The identity is written last, so that a node
+    /// refuses to start from an unfinished directory.</summary>
     /// <param name="path">An empty directory, or one that does not exist.</param>
-    /// <param name="store">The state. Its revision is raised, and it must not be used afterwards.</param>
+    /// <param name="store">The state. This method raises its revision; do not use the store afterwards.</param>
     /// <param name="term">The term of the last entry applied to the store.</param>
     /// <exception cref="DataDirectoryException">The directory is not empty.</exception>
     /// <exception cref="StorageIoException">The disk is full or failed. The unfinished directory must be removed; no node starts from it.</exception>

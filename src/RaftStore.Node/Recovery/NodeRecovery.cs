@@ -3,23 +3,23 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Recovery;
 
-/// <summary>Everything in a data directory, read and checked.</summary>
+/// <summary>The verified contents of a data directory.</summary>
 /// <param name="Start">What a <see cref="Runtime.Replica"/> needs to start.</param>
 /// <param name="Log">The open log. The code that runs the log writer must dispose of it.</param>
 /// <param name="Found">What the log contained.</param>
 public sealed record RecoveredNode(NodeStart Start, WriteAheadLog Log, RecoveredLog Found);
 
-/// <summary>Reads a data directory when a node starts: the newest snapshot, then the log after it, applying committed entries on the way. Production
-/// and simulation use the same code.</summary>
+/// <summary>Reads a data directory when a node starts: loads the newest snapshot, then replays the committed entries that follow it. Production and simulation
+/// use the same code.</summary>
 public static class NodeRecovery
 {
     /// <summary>Recovers a node of a formed cluster.</summary>
-    /// <param name="nowMs">Monotonic milliseconds, on the clock that <see cref="Runtime.Replica.RunOnce"/> will get.</param>
+    /// <param name="nowMs">Monotonic milliseconds, on the same clock as <see cref="Runtime.Replica.RunOnce"/>.</param>
     /// <param name="microseconds">A monotonic clock for the measurements of the log writer and the event loop.</param>
     /// <param name="report">Called periodically with the progress; may be null.</param>
     /// <param name="logCacheBytes">How much of the applied log to keep in memory for followers.</param>
-    /// <exception cref="DataDirectoryException">Something in the directory is damaged, or the replay does not give the state that was recorded. The
-    /// message names the file.</exception>
+    /// <exception cref="DataDirectoryException">Something in the directory is damaged, or the replayed state differs from the recorded checkpoint. The message
+    /// names the file.</exception>
     /// <exception cref="ApplyException">An entry cannot be applied.</exception>
     public static RecoveredNode Recover(
         IFileSystem files, DataDirectory directory, NodeIdentity identity, WalOptions wal, long nowMs, Func<long> microseconds,

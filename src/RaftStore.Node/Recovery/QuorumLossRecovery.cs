@@ -27,7 +27,7 @@ public sealed record QuorumLossRecovery
     /// <summary>The last entry that this node knew to be committed. Nodes learn of commits with a delay, so later entries may be committed too.</summary>
     public required long CommitIndex { get; init; }
 
-    /// <summary>The last entry that this node is known to have applied when it ran; 0 if no entry is known to be applied.</summary>
+    /// <summary>The last entry that this node is known to have applied before it stopped; 0 if unknown.</summary>
     public long AppliedIndex { get; init; }
 
     /// <summary>The store's revision at <see cref="CommitIndex"/>.</summary>
@@ -45,7 +45,7 @@ public sealed record QuorumLossRecovery
     /// <summary>The entries that the operator chose to skip; at most <see cref="MaxListed"/>.</summary>
     public required IReadOnlyList<SkippedEntry> Skipped { get; init; }
 
-    /// <summary>How many of all skipped entries are client requests.</summary>
+    /// <summary>The total number of client requests among the skipped entries.</summary>
     public required long SkippedRequests { get; init; }
 
     /// <summary>The state after applying every entry that was not skipped. This includes entries not known to be committed, because they may have been
@@ -109,7 +109,7 @@ public sealed record QuorumLossRecovery
 
     /// <summary>Creates a one-member cluster in the same directory, and archives the old data. A crash leaves either the old data or the new cluster.</summary>
     /// <param name="directory">The directory, still locked.</param>
-    /// <exception cref="StorageIoException">The disk is full or failed. Either nothing has changed, or the next start completes the exchange.</exception>
+    /// <exception cref="StorageIoException">The disk is full or failed. Either nothing has changed, or the next start completes the replacement.</exception>
     public void Replace(IFileSystem files, DataDirectory directory, NewCluster plan)
     {
         directory.DiscardReplacement();

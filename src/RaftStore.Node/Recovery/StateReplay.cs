@@ -2,8 +2,8 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Recovery;
 
-/// <summary>Applies the log to the state of a snapshot while the log is being read. Each batch is discarded once applied, except for the most recent batches,
-/// which followers may still need. So startup takes no more memory than the running node did. Not thread-safe.</summary>
+/// <summary>Replays the log on top of a snapshot while the log is being read. Applied batches are discarded, so startup takes no more memory than the running
+/// node did. Only the most recent batches are kept, because followers may still need them. Not thread-safe.</summary>
 internal sealed class StateReplay
 {
     private readonly Queue<EntryBatch> _kept = new();
@@ -59,7 +59,7 @@ internal sealed class StateReplay
     public string? Mismatch { get; private set; }
 
     /// <summary>Applies the log's tail up to the <see cref="Checkpoint"/>. The previous run applied the checkpoint's entry, so that entry and all earlier ones
-    /// are committed. The log itself only records a commit with the next write.</summary>
+    /// are committed. The log may not show this, because it records the commit index only with the next write.</summary>
     /// <returns>The part of the log that is not applied yet.</returns>
     public RecoveredLog ApplyUpToCheckpoint(RecoveredLog log)
     {

@@ -2,14 +2,14 @@ using RaftStore.Node.Loop;
 
 namespace RaftStore.Node.Runtime;
 
-/// <summary>Feeds the Raft core with ticks, log completions and the messages that depend on free space. All other messages reach the core directly from
+/// <summary>Passes ticks, log completions and messages that need a disk space check to the Raft core. All other messages reach the core directly from
 /// <see cref="InputRouter"/>. Event loop only.</summary>
 internal sealed class CoreInputs(LoopContext context, LogState log, HeldMessages held) : LoopComponent
 {
     private readonly RaftNode _core = context.Core;
 
     /// <summary>True if this follower's backlog of unapplied entries is over the limit and includes committed entries. If none of the backlog is committed, the
-    /// follower may need further entries before it can apply anything, so it must not refuse them.</summary>
+    /// follower must accept more entries, because it may need them before it can apply anything.</summary>
     private bool HasTooMuchToApply => _core.UnappliedBytes > context.Options.Raft.MaxUnappliedBytes && _core.CommitIndex > _core.AppliedIndex;
 
     public override void Register(InputRouter inputs)
@@ -64,7 +64,7 @@ internal sealed class CoreInputs(LoopContext context, LogState log, HeldMessages
     {
         if (change.Channel == PeerChannel.Bulk)
         {
-            // A new connection also reports the peer as unreachable, because messages sent while there was no connection are lost.
+            // Report the peer as unreachable even on a reconnect, because the messages sent while it was disconnected are lost.
             _core.PeerUnreachable(change.Peer);
         }
     }

@@ -8,7 +8,7 @@ namespace RaftStore.Node.Runtime;
 /// few milliseconds. The <see cref="LoopComponents"/> make all decisions. Not thread-safe, unless marked otherwise.</summary>
 internal sealed class EventLoop
 {
-    /// <summary>The tick interval. It can be this coarse, because the shortest time that the core measures is the heartbeat interval.</summary>
+    /// <summary>The tick interval. This resolution is enough, because the core's shortest timer is the heartbeat interval.</summary>
     private const int TickMs = 10;
 
     private readonly LoopContext _context;

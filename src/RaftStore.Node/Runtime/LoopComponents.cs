@@ -30,7 +30,7 @@ internal sealed class LoopComponents
     {
         _context = context;
 
-        // Components that other components depend on.
+        // Create these components first, because the others depend on them.
         _log = new LogState(start.Log, context.Options.LogReserveBytes);
         _held = new HeldMessages(message => context.Outbox.Send(message));
         LeaderlessTimer leaderless = new(context);

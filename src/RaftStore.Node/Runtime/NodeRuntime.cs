@@ -5,8 +5,8 @@ using RaftStore.Node.Threads;
 
 namespace RaftStore.Node.Runtime;
 
-/// <summary>Runs a <see cref="Replica"/> in production: two threads share the event loop and the log (<see cref="ThreadRoles"/>), one handles snapshots, and
-/// one reads old entries for followers that are behind.</summary>
+/// <summary>Runs a <see cref="Replica"/> in production: two threads share the event loop and the log (<see cref="ThreadRoles"/>). A third thread handles
+/// snapshots, and a fourth reads old entries for lagging followers.</summary>
 public sealed class NodeRuntime : IDisposable
 {
     /// <summary>How often the event loop checks its clock when there is no input.</summary>
@@ -50,7 +50,7 @@ public sealed class NodeRuntime : IDisposable
     /// <param name="onFatal">Called once, on the thread that failed. The node does nothing more, and pending requests never complete.</param>
     /// <param name="clock">The node's clock; null for a clock that runs at the machine's speed.</param>
     /// <param name="clients">Counts active client connections for <paramref name="tuning"/>; may be null.</param>
-    /// <param name="tuning">Optimizations for the whole process; null to leave the process alone.</param>
+    /// <param name="tuning">Optimizations for the whole process; null for none.</param>
     public NodeRuntime(
         Replica replica, LogWriter log, Action<Exception> onFatal, NodeClock? clock = null, RecentClients? clients = null, IProcessTuning? tuning = null)
     {
@@ -97,8 +97,8 @@ public sealed class NodeRuntime : IDisposable
         _logFetchThread.Start();
     }
 
-    /// <summary>Estimates the pending requests. Stale reads complete at once and are never pending, so the estimate is at least a quarter of the active
-    /// clients.</summary>
+    /// <summary>Estimates the number of pending requests. Stale reads complete at once and never count as pending. To account for them, the estimate is at
+    /// least a quarter of the number of active clients.</summary>
     private int CountRequests() => Math.Max(_replica.Waiters, _clients.Take() / 4);
 
     /// <summary>Waits for pending work for at most <paramref name="timeoutMs"/>, syncs, and stops the threads.</summary>
@@ -136,7 +136,7 @@ public sealed class NodeRuntime : IDisposable
 
     private bool JoinUnlessDiskHangs(Thread thread)
     {
-        // Counts waits instead of reading a clock. Otherwise, after the process was suspended, the disk would seem to hang.
+        // Count waits instead of reading a clock, so that a suspended process is not mistaken for a hung disk.
         int finished = Volatile.Read(ref _writesFinished);
         int waits = 0;
         while (thread != Thread.CurrentThread && !thread.Join(PollMs))
@@ -185,7 +185,7 @@ public sealed class NodeRuntime : IDisposable
         }
     }
 
-    /// <summary>Runs the event loop until the node stops. Between two iterations it also writes to the log, if that is quick.</summary>
+    /// <summary>Runs the event loop until the node stops. If syncs are fast, this thread also writes the log between iterations.</summary>
     /// <returns>False if the other thread has taken over the event loop, and this thread now writes the log.</returns>
     private bool RunEventLoop()
     {
@@ -257,7 +257,7 @@ public sealed class NodeRuntime : IDisposable
     /// <returns>False if there was nothing to write.</returns>
     private bool WriteOnce()
     {
-        // An injected delay counts as if the disk were slow, so it also affects which thread writes.
+        // An injected delay counts as disk latency, so it also affects which thread writes the log.
         long stalledMs = StallLog();
         if (_log.RunOnce() is not LogCompletion completion)
         {
@@ -320,7 +320,7 @@ public sealed class NodeRuntime : IDisposable
         _replica.LogFetchWorker.Stop();
     }
 
-    /// <summary>Stops all threads after the first failure of any of them, and reports it once.</summary>
+    /// <summary>Stops all threads when any thread fails. Only the first failure is reported.</summary>
     public void Fail(Exception failure)
     {
         if (Interlocked.Exchange(ref _isFatal, 1) != 0)

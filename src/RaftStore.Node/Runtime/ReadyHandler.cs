@@ -14,7 +14,7 @@ internal sealed class ReadyHandler(
     LogFetchWorker logFetch)
 {
     /// <summary>Processes the core's output until there is none.</summary>
-    /// <returns>True if there was anything.</returns>
+    /// <returns>True if there was any output.</returns>
     public bool Process()
     {
         bool worked = false;

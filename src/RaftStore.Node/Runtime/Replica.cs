@@ -60,10 +60,10 @@ public sealed class Replica
     /// <inheritdoc cref="KvStore.MemoryParts"/>
     public (long UsedBytes, long ReclaimableBytes) StoreMemory => _loop.Store?.MemoryParts ?? default;
 
-    /// <summary>Writes, sends, receives and loads snapshots, which must not happen on the event loop.</summary>
+    /// <summary>Writes, sends, receives and loads snapshots. It must run off the event loop.</summary>
     public SnapshotWorker SnapshotWorker { get; }
 
-    /// <summary>Reads old log entries for followers that are behind, which must not happen on the event loop.</summary>
+    /// <summary>Reads old log entries for lagging followers. It must run off the event loop.</summary>
     public LogFetchWorker LogFetchWorker { get; }
 
     /// <summary>The counters since the start.</summary>
@@ -83,10 +83,10 @@ public sealed class Replica
     /// <returns>Null while a snapshot is being loaded.</returns>
     public KvReader? OpenReader(ReaderKind kind = ReaderKind.Client, KvReader? continued = null) => _loop.Store?.OpenReader(kind, continued);
 
-    /// <summary>Proposes a command, and forwards it if another node leads. Completes when this node has applied it, or at <paramref name="deadlineMs"/>. The
+    /// <summary>Proposes a command, or forwards it to the leader. Completes when this node has applied the command, or at <paramref name="deadlineMs"/>. The
     /// command's memory must not change until then.</summary>
     /// <param name="command">A command encoded by <see cref="KvCommand"/>.</param>
-    /// <param name="deadlineMs">A time on the clock that <see cref="RunOnce"/> gets, in milliseconds.</param>
+    /// <param name="deadlineMs">The deadline in milliseconds, on the same clock as <see cref="RunOnce"/>.</param>
     /// <param name="resumeOn">The thread on which the caller continues.</param>
     /// <param name="waitsForLeader">True to wait until the deadline even if the cluster has had no leader for a long time.</param>
     public ValueTask<WriteOutcome> WriteAsync(
@@ -119,7 +119,7 @@ public sealed class Replica
         return new ValueTask<WriteOutcome>(new WriteOutcome(WriteCertainty.NotApplied, refusal, default));
     }
 
-    /// <summary>Completes once <see cref="View"/> includes every write that any node acknowledged before the call, so that reading it is linearizable. All
+    /// <summary>Completes once <see cref="View"/> includes every write acknowledged by any node before the call. Reading the view is then linearizable. All
     /// waiting reads share one ReadIndex.</summary>
     /// <returns><see cref="RefusalReason.None"/>, or why the read is refused.</returns>
     public ValueTask<RefusalReason> ConfirmReadAsync(long deadlineMs, ResumeOn resumeOn = ResumeOn.ThreadPool, bool waitsForLeader = false)
@@ -137,14 +137,14 @@ public sealed class Replica
         return EnqueueRead(revision, deadlineMs, resumeOn);
     }
 
-    /// <summary>Asks the leader about every member. Without a leader, returns what this node knows.</summary>
+    /// <summary>Asks the leader for the status of all members. Without a leader, returns this node's own view.</summary>
     public ValueTask<ClusterView> DescribeClusterAsync(long deadlineMs)
     {
         DescribeClusterInput input = new(new TaskCompletionSource<ClusterView>(TaskCreationOptions.RunContinuationsAsynchronously), deadlineMs);
         return new ValueTask<ClusterView>(_inputs.TryAdd(input) ? input.Completion.Task : Task.FromResult(LastView()));
     }
 
-    /// <summary>Captures the applied state at its current index. The caller must dispose of it.</summary>
+    /// <summary>Captures the applied state at its current index. The caller must dispose of the result.</summary>
     /// <returns>Null if the node is stopping, is quarantined or has no state, or if too many requests are queued.</returns>
     public ValueTask<CapturedState?> CaptureAsync()
     {
@@ -159,18 +159,18 @@ public sealed class Replica
 
     /// <summary>Transfers leadership. Completes when another node leads, or when the transfer has failed.</summary>
     /// <param name="target">The new leader; <see cref="NodeId.None"/> picks the best candidate.</param>
-    /// <param name="deadlineMs">A time on the clock that <see cref="RunOnce"/> gets, in milliseconds.</param>
+    /// <param name="deadlineMs">The deadline in milliseconds, on the same clock as <see cref="RunOnce"/>.</param>
     public ValueTask<AdminOutcome> TransferLeadershipAsync(NodeId target, long deadlineMs) => SubmitAdminAction(new TransferLeadership(target), deadlineMs);
 
     /// <summary>Repairs the state of a quarantined member. Completes when the member serves again, or at <paramref name="deadlineMs"/> with the progress so
     /// far. The repair then continues by itself; call this method again to get its progress.</summary>
     /// <param name="member">The member to repair.</param>
-    /// <param name="trusts">True to accept the member's state as it is, unless a majority disagrees, instead of copying the leader's.</param>
-    /// <param name="deadlineMs">A time on the clock that <see cref="RunOnce"/> gets, in milliseconds.</param>
+    /// <param name="trusts">True to keep the member's state instead of copying the leader's. This is refused if a majority has a different state.</param>
+    /// <param name="deadlineMs">The deadline in milliseconds, on the same clock as <see cref="RunOnce"/>.</param>
     public ValueTask<AdminOutcome> RepairAsync(NodeId member, bool trusts, long deadlineMs) => SubmitAdminAction(new RepairState(member, trusts), deadlineMs);
 
-    /// <summary>Decodes and validates a complete frame on the calling thread, and queues it. The node keeps the frame's memory. Calls for one connection must
-    /// not overlap.</summary>
+    /// <summary>Decodes and validates a complete frame on the calling thread, and queues it. The node takes ownership of the frame's memory. Calls for one
+    /// connection must not overlap.</summary>
     /// <returns>Null if the frame is valid. Otherwise the error, and the connection must be closed.</returns>
     public string? Receive(NodeId from, PeerChannel channel, ReadOnlyMemory<byte> frame)
     {
@@ -190,8 +190,8 @@ public sealed class Replica
         return null;
     }
 
-    /// <summary>Reports whether the process is low on memory; call it only when that changes. While memory is low, a leader refuses puts, including forwarded
-    /// ones (<see cref="RefusalReason.LowOnMemory"/>). A follower is not affected, because it cannot refuse committed entries.</summary>
+    /// <summary>Reports whether the process is low on memory. Call this only when the value changes. While memory is low, a leader refuses puts, including
+    /// forwarded ones (<see cref="RefusalReason.LowOnMemory"/>). A follower is not affected, because it cannot refuse committed entries.</summary>
     public void ReportMemory(bool isLow) => _inputs.AddEvent(new MemoryReport(isLow));
 
     /// <summary>Reports that a connection to a peer was opened or reopened.</summary>
@@ -215,11 +215,11 @@ public sealed class Replica
     /// <summary>Runs one iteration of the event loop: handles every queued input, and applies committed entries for a few milliseconds. Event loop
     /// only.</summary>
     /// <param name="nowMs">Monotonic milliseconds.</param>
-    /// <param name="clock">The clock, which is read again after the inputs are taken. Otherwise, if the thread was paused in between, a lease renewal could be
-    /// dated before it was sent. Null if no time passes during an iteration.</param>
+    /// <param name="clock">The clock to read again after the inputs are dequeued. Without this, a thread pause could give a lease renewal a timestamp from
+    /// before it was sent. Null if no time passes during an iteration.</param>
     /// <returns>True if there was anything to do.</returns>
     /// <exception cref="RaftInvariantException">A safety rule is broken: the node must stop (exit code 5).</exception>
-    /// <exception cref="LostEntriesException">The disk has lost data that it had confirmed: the node must stop (exit code 3).</exception>
+    /// <exception cref="LostEntriesException">The disk has lost synced data: the node must stop (exit code 3).</exception>
     public bool RunOnce(long nowMs, NodeClock? clock = null) => _loop.Run(nowMs, clock);
 
     /// <summary>Selects the threads on which callers' continuations run. Event loop only.</summary>
@@ -277,7 +277,7 @@ public sealed class Replica
             ? input.Completion.Task : Task.FromResult(new AdminOutcome(AdminResult.Overloaded, NodeId.None)));
     }
 
-    /// <summary>The cluster according to the last published status, for when the node has stopped or is overloaded.</summary>
+    /// <summary>Builds a cluster view from the last published status. Used when the node has stopped or is overloaded.</summary>
     private ClusterView LastView()
     {
         NodeStatus status = Status;

@@ -5,7 +5,7 @@ using RaftStore.Node.Writes;
 
 namespace RaftStore.Node.Runtime;
 
-/// <summary>Ends callers' waits when their deadline passes. Event loop only.</summary>
+/// <summary>Times out requests whose deadline has passed. Event loop only.</summary>
 internal sealed class WaiterDeadlines(LoopContext context, WritePath writes, ReadPath reads) : LoopComponent
 {
     private readonly List<Waiter> _due = [];

@@ -2,19 +2,19 @@ using RaftStore.Node.Loop;
 
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>Decides how much of the log that a snapshot already covers is kept for slow followers. Event loop only.</summary>
+/// <summary>Decides how much of the log to retain for slow followers after a snapshot. Event loop only.</summary>
 internal sealed class LogRetention(LoopContext context, LogState log)
 {
-    /// <summary>The interval at which log entries that followers no longer need are released.</summary>
+    /// <summary>How often to release the log entries that followers no longer need.</summary>
     public const long ReleaseMs = 1_000;
 
-    // For each follower, the last entry of the snapshot that it has installed. The follower continues from there, even if its match index is lower. The
-    // dictionary stays small, because ids are never reused and members that left are removed.
+    // For each follower, the last entry of the snapshot that it has installed. The follower continues from that entry, even if its match index is lower.
+    // NeededAfter drops removed members, so the dictionary stays small.
     private readonly Dictionary<NodeId, long> _installed = [];
     private long _releasedAfter;
     private long _nextReleaseMs;
 
-    /// <summary>Maps each follower that is being sent a snapshot to the index of that snapshot's last entry.</summary>
+    /// <summary>The last index of each snapshot that is being sent, by follower.</summary>
     public Dictionary<NodeId, long> InTransfer { get; } = [];
 
     /// <summary>Entries before this index cannot be read for followers, because the log is damaged on disk; 0 if the log is intact.</summary>
@@ -30,7 +30,7 @@ internal sealed class LogRetention(LoopContext context, LogState log)
         log.Release(coveredIndex, NeededAfter());
     }
 
-    /// <summary>Drops the log up to an entry that a durable snapshot covers, except for what a follower needs.</summary>
+    /// <summary>Purges the log up to an index covered by a durable snapshot, but keeps the entries that followers need.</summary>
     public void Purge(long coveredIndex) => log.Purge(coveredIndex, NeededAfter());
 
     /// <summary>Releases retained log segments as soon as the followers have received their entries, without waiting for the next snapshot.</summary>
@@ -51,7 +51,7 @@ internal sealed class LogRetention(LoopContext context, LogState log)
     }
 
     /// <summary>The index after which followers still need the log: the slowest follower's last entry, or the last entry of the snapshot being sent to it. A
-    /// follower that needs already purged entries is ignored, because it will get a snapshot anyway.</summary>
+    /// follower is ignored if the entries it needs are already purged, because it will get a snapshot anyway.</summary>
     private long NeededAfter()
     {
         long index = long.MaxValue;

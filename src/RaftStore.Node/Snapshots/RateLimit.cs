@@ -1,6 +1,6 @@
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>Limits how many snapshot bytes are read and written per second, so that the log does not starve (etcd #2370). Snapshot thread only.</summary>
+/// <summary>Limits how many snapshot bytes are read and written per second, so that log writes are not starved (etcd #2370). Snapshot thread only.</summary>
 internal sealed class RateLimit(long bytesPerSecond)
 {
     /// <summary>The burst size, in milliseconds of I/O at the full rate. It is a little longer than the event loop's tick.</summary>

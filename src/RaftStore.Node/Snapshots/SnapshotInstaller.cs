@@ -11,8 +11,8 @@ internal sealed class SnapshotInstaller(
     SnapshotScheduler scheduler,
     SnapshotWorker worker) : LoopComponent
 {
-    /// <summary>The lowest index at which a received snapshot is useful. This node reaches lower indexes by applying its own log, and a snapshot older than its
-    /// newest snapshot would be deleted at once.</summary>
+    /// <summary>The lowest index at which a received snapshot is useful. An older snapshot would either be behind the applied state, or be deleted at once
+    /// because this node has a newer one.</summary>
     public long MinIndex => Math.Max(applier.StartedIndex, scheduler.LatestIndex);
 
     public override void Register(InputRouter inputs)

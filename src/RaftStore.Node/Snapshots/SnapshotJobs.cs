@@ -20,7 +20,7 @@ internal sealed record ResendJob(NodeId Peer);
 /// <summary>Stop sending, because this node no longer leads.</summary>
 internal sealed record CancelSends;
 
-/// <summary>Stop sending snapshots that are not the newest, because the disk needs their space.</summary>
+/// <summary>Stop sending all but the newest snapshot, to free disk space.</summary>
 internal sealed record CancelOldSends;
 
 /// <summary>Store a chunk that the core has accepted, or that belongs to the repair of a quarantined node.</summary>
@@ -30,13 +30,13 @@ internal sealed record ReceiveJob(InstallSnapshot Chunk, bool Replaces = false);
 /// <summary>Mark this node as quarantined.</summary>
 internal sealed record MarkJob(QuarantineInfo Note);
 
-/// <summary>Remove this node's quarantine marker.</summary>
+/// <summary>Remove this node's quarantine mark.</summary>
 internal sealed record UnmarkJob;
 
-/// <summary>The quarantine marker is durable, or could not be written because the disk is full.</summary>
+/// <summary>The quarantine mark is durable, or could not be written because the disk is full.</summary>
 internal sealed record QuarantineMarked(bool IsDurable);
 
-/// <summary>The quarantine marker is durably removed.</summary>
+/// <summary>The quarantine mark is durably removed.</summary>
 internal sealed record QuarantineUnmarked;
 
 /// <summary>A snapshot is written and durable.</summary>
@@ -60,8 +60,8 @@ internal sealed record ReceiveProgress(NodeId Sender, long Term, EntryId LastInc
 /// <param name="NeededBytes">The disk space that the snapshot needs.</param>
 internal sealed record SnapshotNeedsSpace(long NeededBytes);
 
-/// <summary>A received snapshot is complete, checked, and durable under its final name. The event loop must respond with <see cref="LoadJob"/> or
-/// <see cref="SkipJob"/> before it gets the next snapshot.</summary>
+/// <summary>A received snapshot is complete, checked, and durable under its final name. The next snapshot is not reported until the event loop responds with
+/// <see cref="LoadJob"/> or <see cref="SkipJob"/>.</summary>
 internal sealed record SnapshotReceived(NodeId Sender, long Term, SnapshotMetadata Metadata);
 
 /// <summary>Load the state from the newest snapshot.</summary>

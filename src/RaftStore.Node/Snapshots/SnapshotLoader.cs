@@ -4,7 +4,7 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>Loads the state from a received snapshot. The event loop drops the old state first, because two may not fit in memory. Snapshot thread
+/// <summary>Loads the state from a received snapshot. The event loop drops the old state first, because both may not fit in memory. Snapshot thread
 /// only.</summary>
 internal sealed class SnapshotLoader(SnapshotStore store, int pieceBytes, InputQueue inputs)
 {

@@ -5,7 +5,7 @@ namespace RaftStore.Node.Snapshots;
 /// <summary>Writes a captured state to a snapshot file. Snapshot thread only.</summary>
 internal sealed class SnapshotSaver(SnapshotStore store, RateLimit rate)
 {
-    /// <summary>Makes the calling thread wait until the given time, and returns the time afterwards; null to write without waiting.</summary>
+    /// <summary>Blocks the calling thread until the given time, and returns the current time; null to write without waiting.</summary>
     public Func<long, long>? WaitUntil { get; set; }
 
     /// <summary>Writes the file and makes it durable under its final name.</summary>
@@ -18,7 +18,7 @@ internal sealed class SnapshotSaver(SnapshotStore store, RateLimit rate)
             using SnapshotFileWriter writer = store.Create(job.Metadata);
             reader.WriteSnapshot(writer, new Pacer(rate, WaitUntil, job.Space, nowMs).Progress);
 
-            // Release the versions that the reader pins before the sync, which may be slow.
+            // The sync may be slow, so first release the versions that the reader pins.
             reader.Dispose();
             return writer.Commit();
         }
@@ -31,7 +31,7 @@ internal sealed class SnapshotSaver(SnapshotStore store, RateLimit rate)
     /// <summary>Limits how fast one snapshot is written.</summary>
     private sealed class Pacer(RateLimit rate, Func<long, long>? waitUntil, SnapshotSpace space, long nowMs)
     {
-        /// <summary>The shortest wait. Shorter waits are added up, because on a busy machine each wait also costs a scheduling delay.</summary>
+        /// <summary>The shortest wait. Shorter waits are combined, because on a busy machine each wait also costs a scheduling delay.</summary>
         private const long MinWaitMs = 20;
 
         private long _nowMs = nowMs;

@@ -14,15 +14,14 @@ internal sealed class SnapshotScheduler : LoopComponent
     /// <summary>How long to wait before the next snapshot, so that the log can be purged and the disk checked again first.</summary>
     private const long SettleMs = 2_000;
 
-    /// <summary>After an incoming snapshot is refused for lack of space, disk space is reserved for it for this long. The sender retries within this
-    /// time.</summary>
+    /// <summary>How long to reserve disk space for an incoming snapshot that was refused for lack of space. The sender retries within this time.</summary>
     private const long IncomingReserveMs = 5_000;
 
     /// <summary>How often the event loop checks whether the next snapshot would still fit on the disk.</summary>
     private const long CheckIntervalMs = 50;
 
-    /// <summary>During a burst of writes, such as an import, the replay cost that triggers a snapshot is multiplied by this factor. A snapshot would slow the
-    /// burst down, and be out of date at once.</summary>
+    /// <summary>Multiplies the replay cost threshold during a burst of writes, such as an import. A snapshot would slow down the burst and immediately be out
+    /// of date.</summary>
     private const int BurstFactor = 4;
 
     /// <summary>Writes count as a burst if, at their current rate, a snapshot would be due within this many milliseconds.</summary>
@@ -71,7 +70,7 @@ internal sealed class SnapshotScheduler : LoopComponent
     public long LatestIndex { get; private set; }
 
     /// <summary>True if a snapshot is due: the log is long or slow to replay, the newest snapshot or the log is damaged, or the disk is nearly full. On a full
-    /// disk, a new snapshot after deletions frees the log and the old snapshot.</summary>
+    /// disk, taking a snapshot after deletions frees the space of the log and the old snapshot.</summary>
     public bool IsDue => (_isLatestDamaged || _retention.DamagedBeforeIndex > LatestIndex || !_log.HasSpace || _log.IsDueForTightDisk
             || _log.LengthBytes > Math.Max(_context.Options.SnapshotLogBytes, _latestBytes) || IsSlowToReplay)
         && _saving is null && _applier.Last.Index > LatestIndex && (_context.NowMs >= _notBeforeMs || HasShrunk);
@@ -86,8 +85,8 @@ internal sealed class SnapshotScheduler : LoopComponent
     /// <summary>True if the state has shrunk by more than an eighth since the last snapshot attempt, so a retry need not wait.</summary>
     private bool HasShrunk => _applier.Store is { } store && store.SnapshotBytes < _triedBytes - (_triedBytes / 8);
 
-    /// <summary>False on a node that joined, until it has applied a configuration entry. The member list that the node received on joining comes from a later
-    /// entry, so it must not be saved in a snapshot at an earlier index.</summary>
+    /// <summary>False until a newly joined node has applied a configuration entry. Before that, its member list is newer than its applied state, and must not
+    /// be saved in a snapshot.</summary>
     private bool KnowsMembers => !_initialMembers.IsLearner(_context.Self) || !ReferenceEquals(_context.Core.AppliedConfiguration, _initialMembers);
 
     public override void Register(InputRouter inputs)
@@ -133,7 +132,7 @@ internal sealed class SnapshotScheduler : LoopComponent
     public bool CanProvide(long minIndex) => minIndex <= _applier.Last.Index && (minIndex <= LatestIndex || _context.NowMs >= _notBeforeMs);
 
     /// <summary>Ensures that a snapshot covers the log at least up to <c>minIndex</c>.</summary>
-    /// <returns>The last entry of the existing snapshot, or of the one being taken; null if none can be taken now.</returns>
+    /// <returns>The last index of the existing or pending snapshot; null if no snapshot can be taken now.</returns>
     public long? Provide(long minIndex)
     {
         if (LatestIndex >= minIndex && !IsMuchSmallerNow)
@@ -189,12 +188,12 @@ internal sealed class SnapshotScheduler : LoopComponent
         _notBeforeMs = _context.NowMs + (canReleaseLog ? LogRetention.ReleaseMs : RetryMs);
         if (canReleaseLog)
         {
-            // Entries retained for followers may have filled the disk. Release them: followers can get a snapshot, and the log cannot shrink without one.
+            // Entries retained for followers may have filled the disk. Release them to make space for a snapshot; followers can catch up from a snapshot.
             _log.Release(LatestIndex, long.MaxValue);
         }
     }
 
-    /// <summary>Handles damage to the newest snapshot on disk. Its content is still in memory, and is written again.</summary>
+    /// <summary>Handles damage to the newest snapshot on disk. The state is still in memory, so a new snapshot is written.</summary>
     private void Handle(DamagedSnapshot damaged)
     {
         _context.DamagedSnapshot = damaged;
@@ -205,7 +204,7 @@ internal sealed class SnapshotScheduler : LoopComponent
         }
     }
 
-    /// <summary>Handles damage in the applied part of the log. A new snapshot will cover that part, and followers are no longer served from it.</summary>
+    /// <summary>Handles damage in the applied part of the log. That part is no longer read for followers, and a new snapshot will replace it.</summary>
     private void Handle(DamagedLog damaged)
     {
         _context.DamagedLog = damaged;

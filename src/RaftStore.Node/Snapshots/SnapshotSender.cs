@@ -16,23 +16,23 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
     /// <summary>The sender probes a follower that has not responded for this long. A probe costs a few hundred bytes.</summary>
     private const long ProbeMs = 200;
 
-    /// <summary>The maximum delay between probes; the delay doubles with each probe. It also bounds how late the sender learns of the installation.</summary>
+    /// <summary>The maximum delay between probes; the delay doubles with each probe. This also bounds the delay in detecting the installation.</summary>
     private const long MaxProbeMs = 1_000;
 
     /// <summary>The leader stops sending to a follower that is silent for this long. If the follower is alive, the core requests a snapshot again.</summary>
     private const long SilentMs = 30_000;
 
-    /// <summary>The leader stops sending to a follower that responds but makes no progress for this long. Even the largest snapshot loads faster.</summary>
+    /// <summary>The leader stops sending to a follower that responds but makes no progress for this long. No snapshot takes this long to load.</summary>
     private const long StuckMs = 600_000;
 
-    // For each probe without a response: the offset that had been sent before it.
+    // For each pending probe: how many bytes had been sent before the probe.
     private readonly Queue<long> _probes = new();
 
     private long _nextOffset;
     private long _ackedOffset;
     private long _heldOffset;
 
-    // The highest offset that the follower ever acknowledged. Receiving a dropped part again does not count as progress.
+    // The highest offset that the follower ever acknowledged. Resending data that the follower discarded does not count as progress.
     private long _maxHeldOffset;
     private long _lastAckMs = nowMs;
     private long _lastProgressMs = nowMs;
@@ -116,7 +116,7 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
             return;
         }
 
-        // On a slow link, a probe's response arrives while later chunks are in flight. Responses to chunks from before the last resend also still arrive.
+        // A response without progress does not always mean loss. It may belong to a probe sent before later chunks, or to a chunk from before a resend.
         bool isExplained = _probes.TryDequeue(out long sentBefore) && _ackedOffset >= Math.Max(sentBefore, _heldOffset);
         _isLost |= !isExplained && !_isResent && !isChecking;
     }

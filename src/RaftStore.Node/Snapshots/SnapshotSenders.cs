@@ -49,7 +49,7 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
         }
     }
 
-    // If this node's own file is damaged, the follower would refuse it forever.
+    // Check the local file: if it is damaged, the follower would refuse every retry.
     private void Verify(SnapshotSender refused)
     {
         try
@@ -88,7 +88,7 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
     /// <summary>Call this after a new snapshot is written. Deletes the older snapshots that are not being sent.</summary>
     public void SnapshotWritten() => DropOldFiles();
 
-    /// <summary>Gives up sending older snapshots, because the disk needs their space. The followers get the newest one.</summary>
+    /// <summary>Stops sending older snapshots, to free their disk space. The followers get the newest snapshot instead.</summary>
     public void CancelOld()
     {
         for (int i = _sends.Count - 1; i >= 0; i--)

@@ -66,8 +66,8 @@ public sealed class SnapshotWorker
 
     private bool HasWorkLocked => _jobs.Count > 0 || _isWoken || _hasJob;
 
-    /// <summary>Blocks the calling thread until the given time, so that a snapshot is not written faster than the rate limit, and returns the time afterwards.
-    /// If null, as in a simulation, snapshots are written at once.</summary>
+    /// <summary>Blocks the calling thread until the given time, and returns the current time. It enforces the rate limit for writing snapshots. If null, as in
+    /// a simulation, snapshots are written without waiting.</summary>
     internal Func<long, long>? WaitUntil
     {
         set => _saver.WaitUntil = value;

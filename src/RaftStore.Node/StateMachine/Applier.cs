@@ -3,22 +3,22 @@ using RaftStore.Node.Writes;
 
 namespace RaftStore.Node.StateMachine;
 
-/// <summary>Applies committed entries to the state machine, in order, and reports to the writes that wait for them. It stops after a few milliseconds, even in
-/// the middle of a batch or an entry, and continues in the next iteration. Event loop only, except for <see cref="Store"/>.</summary>
+/// <summary>Applies committed entries to the state machine, in order, and passes the results to the waiting writes. Applying pauses after a few milliseconds,
+/// even in the middle of a batch or an entry, and continues in the next iteration. Event loop only, except for <see cref="Store"/>.</summary>
 /// <remarks>Readers see the state only between two batches, because a snapshot can only end at a batch boundary. The core counts entries as applied once
 /// readers see them.</remarks>
 #pragma warning disable CA1001 // The source of the token has no timer, and nobody waits on its handle: there is nothing to dispose of.
 internal sealed class Applier
 #pragma warning restore CA1001
 {
-    /// <summary>How long one iteration may apply entries, in microseconds. Heartbeats, votes and responses wait meanwhile, and the rest of the iteration takes
-    /// time too; the event loop should be back at its inputs within 10 ms.</summary>
+    /// <summary>How long one iteration may apply entries, in microseconds. Heartbeats, votes and responses wait meanwhile. The limit leaves time for the rest
+    /// of the iteration, which should finish within 10 ms in total.</summary>
     public const int SliceUs = 5000;
 
     /// <summary>How many versions to write or drop before checking the clock again. Each takes 1 to 4 µs.</summary>
     public const int VersionsAtOnce = 64;
 
-    /// <summary>The minimum time that an iteration spends reclaiming memory, in microseconds. To keep up, it reclaims for twice as long as it applied
+    /// <summary>The minimum time budget for reclaiming memory in one iteration, in microseconds. To keep up, the budget grows to twice the time spent applying
     /// entries.</summary>
     private const int MinReclaimUs = 100;
 
@@ -30,7 +30,7 @@ internal sealed class Applier
     private CancellationTokenSource _dropped = new();
     private volatile KvStore? _store;
 
-    // The unfinished batch, and whether the entry at its cursor is unfinished too.
+    // The partly applied batch, the position in it, and whether the current entry is partly applied.
     private EntryBatch? _batch;
     private EntryBatch.Enumerator _entries;
     private bool _isInEntry;
@@ -42,7 +42,7 @@ internal sealed class Applier
     // True from the installation of a snapshot until Apply has reported it.
     private bool _isReplaced;
 
-    // The last entry of the finished batches, visible or not, and its batch's cluster time.
+    // The last entry and the cluster time of the last finished batch. Readers may not see this batch yet.
     private EntryId _done;
     private long _doneClusterTimeMs;
 
@@ -72,7 +72,7 @@ internal sealed class Applier
     /// <summary>The cluster time of the last visible batch, in milliseconds.</summary>
     public long ClusterTimeMs { get; private set; }
 
-    /// <summary>The last entry that is certain to become visible. A snapshot that replaces this state must reach at least as far.</summary>
+    /// <summary>The last entry that is certain to become visible. A snapshot that replaces this state must include this entry.</summary>
     public long StartedIndex => _batch?.LastIndex ?? _done.Index;
 
     /// <summary>True if there is something to apply, or memory to reclaim.</summary>
@@ -86,7 +86,7 @@ internal sealed class Applier
     /// <summary>True if applying must wait because dropped versions fill the memory. Only the node's own snapshot can pin those versions for long.</summary>
     private bool MustReclaim => _store!.MemoryBytes > _context.Options.MaxStoreBytes && (_store.HasGarbage || _store.Reclaim(0, isMemoryShort: true));
 
-    /// <summary>Applies the next entries for at most <see cref="SliceUs"/>. Readers see a batch as a whole, before any of its writers gets a
+    /// <summary>Applies the next entries for at most <see cref="SliceUs"/>. Each batch becomes visible atomically, before any of its writes gets a
     /// response.</summary>
     /// <returns>True if new entries or a new snapshot have become visible since the last call.</returns>
     public bool Apply()
@@ -104,7 +104,7 @@ internal sealed class Applier
         long startUs = _microseconds();
         long endUs = startUs + SliceUs;
 
-        // Publish a batch that took more than one iteration as soon as it is finished, because the next one may take several too.
+        // If a batch took several iterations, publish it as soon as it is finished, because the next batch may be just as slow.
         bool isOverdue = _batch is not null;
         for (bool isTimeOver = false; !isTimeOver && Next() is { } batch && TryFinish(batch, endUs);)
         {
@@ -139,7 +139,7 @@ internal sealed class Applier
         _isInEntry = false;
         _store = null;
 
-        // The state of an earlier snapshot may be dropped before any iteration has reported its installation.
+        // The dropped state may come from a snapshot whose installation has not been reported yet.
         _isReplaced = false;
 
         // Cancel all reads that still use the dropped state. They run on their own threads.
@@ -149,7 +149,7 @@ internal sealed class Applier
         return dropped;
     }
 
-    /// <summary>Installs the state of a snapshot. Its index must be higher than the dropped state's, or may be equal if that state was corrupt.</summary>
+    /// <summary>Installs the state of a snapshot. Its index must exceed the dropped state's index, or may equal it if that state was corrupt.</summary>
     public void Install(KvStore store, SnapshotMetadata metadata)
     {
         Invariant.Check(_store is null, $"a snapshot of {metadata.LastIncluded} cannot be installed before the state at {Last} is dropped");

@@ -2,8 +2,8 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Threads;
 
-/// <summary>Decides whether log writes and callers' continuations run inline on the event loop's thread. That is cheaper than waking another thread, unless
-/// syncs are slow, or the loop's thread is busy while other cores are idle. Thread-safe, unless marked otherwise.</summary>
+/// <summary>Decides whether log writes and callers' continuations run inline on the event loop's thread. Running inline is usually cheaper than waking another
+/// thread. The exceptions are slow syncs, and a busy event loop while other cores are idle. Thread-safe, unless marked otherwise.</summary>
 internal sealed class InlinePolicy
 {
     /// <summary>A log write that takes longer than this is slow: running it inline would cost the event loop more than waking another thread.</summary>
@@ -14,7 +14,7 @@ internal sealed class InlinePolicy
 
     private const double FullShare = 0.8;
 
-    /// <summary>Offloading ends below this load. It is under half of <see cref="FullShare"/>, because offloading itself lowers the load.</summary>
+    /// <summary>Offloading ends below this load. The value is under half of <see cref="FullShare"/>, because offloading itself lowers the load.</summary>
     private const double LightShare = 0.35;
 
     private long _averageMicroseconds;
@@ -37,7 +37,7 @@ internal sealed class InlinePolicy
         Worked(microseconds);
     }
 
-    /// <summary>Records how long the event loop or a write was busy.</summary>
+    /// <summary>Records time spent in the event loop or in a log write.</summary>
     public void Worked(long microseconds) => Interlocked.Add(ref _workedMicroseconds, microseconds);
 
     /// <summary>Updates the decision from the load since the last call. Not thread-safe.</summary>

@@ -1,6 +1,6 @@
 namespace RaftStore.Node.Threads;
 
-/// <summary>Counts recently active client connections, so that <see cref="IProcessTuning"/> notices a load of stale reads. Thread-safe.</summary>
+/// <summary>Counts recently active client connections, so that <see cref="IProcessTuning"/> also sees the load from stale reads. Thread-safe.</summary>
 public sealed class RecentClients
 {
     private int _period = 1;

@@ -1,9 +1,9 @@
 namespace RaftStore.Node.Threads;
 
 /// <summary>Decides which of a node's two main threads runs the event loop and which writes the log.</summary>
-/// <remarks> While syncs are quick, one thread does both in turn and the other sleeps: waking a thread costs more than a quick sync, and the writes that arrive
-/// during the sync become the next batch. A sync that hangs cannot be interrupted, so the event loop moves instead: the sleeping thread takes over the loop,
-/// and the blocked thread keeps writing the log. </remarks>
+/// <remarks> While syncs are fast, one thread alternates between both roles and the other sleeps, because waking a thread costs more than a fast sync. Writes
+/// that arrive during a sync form the next batch. A hung sync cannot be interrupted, so in that case the sleeping thread takes over the event loop. The blocked
+/// thread keeps writing the log. </remarks>
 internal sealed class ThreadRoles(Func<long> nowMs)
 {
     /// <summary>How long a write may block the event loop before the other thread takes over the loop: a fifth of the heartbeat interval.</summary>
@@ -19,7 +19,7 @@ internal sealed class ThreadRoles(Func<long> nowMs)
     private bool _isOver;
     private long _loopWritesSinceMs = NotWriting;
 
-    /// <summary>Blocks the calling idle thread until there is a role for it.</summary>
+    /// <summary>Blocks an idle thread until it is assigned a role.</summary>
     public ThreadRole Await()
     {
         lock (_gate)
@@ -70,7 +70,7 @@ internal sealed class ThreadRoles(Func<long> nowMs)
         }
     }
 
-    /// <summary>Called by the event loop's thread to leave the log to the other thread, which is woken if it is idle.</summary>
+    /// <summary>Called by the event loop's thread to delegate log writes to the other thread. Wakes that thread if it is idle.</summary>
     public void OfferLog()
     {
         lock (_gate)
@@ -83,7 +83,7 @@ internal sealed class ThreadRoles(Func<long> nowMs)
         }
     }
 
-    /// <summary>Called by the log's thread to become idle. The thread keeps its role if writes are pending, because the event loop may rely on it.</summary>
+    /// <summary>Called by the log's thread to become idle. The thread keeps its role if writes are pending, so that they are not left unwritten.</summary>
     /// <returns>True if the thread is idle now.</returns>
     public bool TryLeaveLog(Func<bool> hasWork)
     {

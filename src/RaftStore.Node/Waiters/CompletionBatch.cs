@@ -9,7 +9,7 @@ internal enum ResumeMode
     /// <summary>All continuations run on the event loop's thread, because a simulation has no other thread.</summary>
     AllInline,
 
-    /// <summary>Continuations that allow it run on the event loop's thread, for up to <see cref="CompletionBatch.MaxInlineMs"/> after an iteration. All other
+    /// <summary>Continuations that opt in run on the event loop's thread, for up to <see cref="CompletionBatch.MaxInlineMs"/> after an iteration. All other
     /// continuations run on the thread pool.</summary>
     SomeInline,
 

@@ -1,20 +1,20 @@
 namespace RaftStore.Node.Waiters;
 
 /// <summary>The deadlines of all waiters, in slots of 16 ms. Adding and removing take constant time, however many waiters there are. A deadline never fires
-/// early, and at most one slot and one tick of the event loop late. Event loop only.</summary>
+/// early. It may fire late by up to one slot plus one event loop tick. Event loop only.</summary>
 internal sealed class TimerWheel
 {
     /// <summary>The base-2 logarithm of a slot's length in milliseconds.</summary>
     private const int SlotShift = 4;
 
-    /// <summary>512 slots make one turn of the wheel 8 s, longer than the usual request timeout. A later deadline is checked once per turn.</summary>
+    /// <summary>With 512 slots, one turn of the wheel takes 8 s, which exceeds the usual request timeout. A later deadline is checked once per turn.</summary>
     private const int SlotCount = 512;
 
     private readonly Waiter?[] _first = new Waiter?[SlotCount];
     private readonly Waiter?[] _last = new Waiter?[SlotCount];
     private long _slotNumber;
 
-    /// <summary>Makes an empty wheel at <paramref name="nowMs"/>.</summary>
+    /// <summary>Creates an empty wheel at <paramref name="nowMs"/>.</summary>
     public TimerWheel(long nowMs) => _slotNumber = nowMs >> SlotShift;
 
     public int Count { get; private set; }

@@ -35,7 +35,7 @@ internal sealed class WriteWaiter(WaiterPool<WriteWaiter> pool) : PooledCompleti
 
     public WriteStage Stage { get; set; }
 
-    /// <summary>While proposed, the entry's index; while forwarded, the request's id; once committed, the index to wait for.</summary>
+    /// <summary>Depends on the stage: the entry's index (proposed), the request's id (forwarded), or the index to wait for (committed).</summary>
     public long Key { get; set; }
 
     /// <summary>While proposed, the entry's term.</summary>

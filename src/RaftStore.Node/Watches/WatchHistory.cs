@@ -5,14 +5,14 @@ namespace RaftStore.Node.Watches;
 /// <summary>Reads the changes that a watch has missed, using the store's history.</summary>
 public static class WatchHistory
 {
-    /// <summary>How much memory the messages of one read usually take, in bytes. Between two reads the watch keeps nothing in the store.</summary>
+    /// <summary>The default memory limit for the messages of one read, in bytes. Between reads, the watch pins nothing in the store.</summary>
     public const long PieceBytes = 256 << 10;
 
-    /// <summary>The maximum number of changes that one read scans, whether or not the watch reports them. A single revision may exceed it.</summary>
+    /// <summary>The maximum number of changes that one read scans, whether or not the watch reports them. A single revision may exceed this limit.</summary>
     private const int PieceChanges = 100_000;
 
     /// <summary>Reads the messages after a revision.</summary>
-    /// <param name="after">The revision after which to start. It must be at least the revision before the reader's first change.</param>
+    /// <param name="after">The revision after which to start. The reader must have all changes after this revision.</param>
     /// <param name="into">An empty list that receives the messages.</param>
     /// <param name="maxBytes">The limit for the total <see cref="WatchMessage.MemoryBytes"/> of the messages.</param>
     /// <returns>The last revision read, and the bytes that the first message needs if it does not fit (otherwise 0).</returns>
@@ -46,7 +46,7 @@ public static class WatchHistory
                 }
             }
 
-            // Keep scanning a first message that does not fit, to report how many bytes it needs.
+            // If the first message does not fit, scan it to the end anyway, to report how many bytes it needs.
             return doneBytes + messageBytes <= maxBytes || into.Count == 0;
         });
 

@@ -7,7 +7,7 @@ namespace RaftStore.Node.Watches;
 /// <param name="Previous">The version that was replaced or deleted; null if there was none or the watch does not want it.</param>
 public sealed record WatchedChange(KvItem Item, KvItem? Previous)
 {
-    /// <summary>The estimated memory that a change takes in addition to two copies of its keys and values, in bytes.</summary>
+    /// <summary>The estimated memory overhead of a change, in bytes, on top of two copies of its keys and values.</summary>
     private const int OverheadBytes = 320;
 
     /// <summary>The cached encoding for etcd's API; null until a watch has encoded the change.</summary>

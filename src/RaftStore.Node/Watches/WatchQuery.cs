@@ -20,13 +20,13 @@ public sealed class WatchQuery(KeyRange keys)
     /// <summary>True to leave out values.</summary>
     public bool KeysOnly { get; init; }
 
-    /// <summary>True to report keys and values as plain strings, where they are valid UTF-8.</summary>
+    /// <summary>True to report keys and values as plain strings if they are valid UTF-8.</summary>
     public bool Utf8 { get; init; }
 
     /// <summary>Whether a change belongs to this watch.</summary>
     public bool Wants(in KvItemSpan change) => (change.Version == 0 ? HasDeletes : HasPuts) && Keys.Contains(change.Key);
 
-    /// <summary>Orders queries by the start of their keys, and then by everything else.</summary>
+    /// <summary>Orders queries by the start of their key range, and then by their other fields.</summary>
     /// <returns>0 if the queries are equal.</returns>
     public static int Compare(WatchQuery left, WatchQuery right)
     {

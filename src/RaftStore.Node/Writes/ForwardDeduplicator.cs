@@ -10,9 +10,9 @@ internal enum ForwardVerdict
     MaybeDuplicate,
 }
 
-/// <summary>Accepts each forwarded command only once, so that at-most-once does not depend on the transport. Each command names the term in which the receiver
-/// must lead. Commands are remembered for the last terms that this run of the node has led. Commands for any other term get no response: "not applied" might be
-/// true for a duplicate but false for the original. Event loop only.</summary>
+/// <summary>Accepts each forwarded command at most once, even if the transport delivers it twice. Each command names the term in which the receiver must be the
+/// leader. The node remembers the commands of the last few terms that it has led since it started. Commands for any other term get no response: they may be
+/// duplicates of applied commands, so "not applied" could be wrong. Event loop only.</summary>
 internal sealed class ForwardDeduplicator
 {
     /// <summary>How many ids before a sender's newest id are remembered. The window is far larger than any reordering in transit.</summary>

@@ -64,7 +64,7 @@ internal sealed class ForwardHandler(LoopContext context, WaiterPool<WriteWaiter
         {
             if (responder.Find(query.From, id) is null && !_deduplicator.Remembers(query.Term))
             {
-                // An earlier run of this node led that term, so the outcome is lost.
+                // This node led that term before it restarted, so the outcome is lost.
                 responder.Remember(query.From, new ForwardedResult(id, ForwardOutcome.Unknown, default));
             }
             else if (responder.Find(query.From, id) is null && _deduplicator.Check(query.Term, query.From, id) == ForwardVerdict.New)

@@ -11,7 +11,7 @@ namespace RaftStore.Node.Writes;
 /// <remarks>The caller gets its result once this node has applied the write too, so that a stale read on this node sees the write.</remarks>
 internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> waiting, WriteFinisher finish)
 {
-    /// <summary>How many heartbeat intervals to wait for responses from a former leader. A former leader that is alive and hears from the new leader responds
+    /// <summary>How many heartbeat intervals to wait for responses from a former leader. A former leader that is still connected to the new leader responds
     /// within one or two intervals.</summary>
     private const int LateHeartbeats = 5;
 
@@ -28,7 +28,7 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
 
     private long OverdueMs => (long)OverdueHeartbeats * context.Options.Raft.HeartbeatIntervalMs;
 
-    /// <summary>Writes that have no response yet, or that this node has not applied.</summary>
+    /// <summary>The number of forwarded writes that are waiting for the leader's response, or to be applied on this node.</summary>
     public int Count => _pending.Count + _committed.Count;
 
     /// <summary>Forwards all waiting writes if there is a leader.</summary>
@@ -148,8 +148,7 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
         }
     }
 
-    // A former leader that does not respond is hung or partitioned, so the outcome of its writes is unknown. Tell the callers now instead of at their
-    // deadlines.
+    // A former leader that does not respond is hung or partitioned, so the outcome of its writes is unknown. Fail the writes now instead of at their deadlines.
     private void GiveUpFormerLeaders()
     {
         if (context.NowMs - _followedSinceMs < (long)LateHeartbeats * context.Options.Raft.HeartbeatIntervalMs)

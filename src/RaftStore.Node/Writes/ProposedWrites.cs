@@ -4,7 +4,7 @@ using RaftStore.Node.Waiters;
 namespace RaftStore.Node.Writes;
 
 /// <summary>Tracks writes whose entries are in this node's log, until they are visible and their callers have a response. Event loop only.</summary>
-/// <param name="retry">Receives writes of local callers that were certainly not applied, to try them again.</param>
+/// <param name="retry">Retries a local write that was certainly not applied.</param>
 /// <param name="finish">Ends a write that is no longer in any list.</param>
 internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> retry, WriteFinisher finish)
 {
@@ -16,7 +16,7 @@ internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> re
 
     public int Count => _inLog.Count + _applied.Count;
 
-    /// <summary>Adds a proposed write, whose entry is identified by the given index and the term stored in the write.</summary>
+    /// <summary>Adds a proposed write. The given index and the write's term identify its entry.</summary>
     public void Add(long index, WriteWaiter write)
     {
         write.Stage = WriteStage.Proposed;
@@ -99,7 +99,7 @@ internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> re
     {
         if (write.Term != entry.Term)
         {
-            // An entry of another term is committed at this index, so the write's entry never will be (State Machine Safety, thesis §3.6.3).
+            // An entry of another term is committed at this index, so the write's entry can never commit (State Machine Safety, thesis §3.6.3).
             return new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.NoLeader, default);
         }
 

@@ -6,12 +6,12 @@ namespace RaftStore.Node.Writes;
 /// <summary>The latest responses to one member's forwarded writes, in case they get lost. Event loop only.</summary>
 internal sealed class RecentResponses
 {
-    /// <summary>How many responses are kept. A member's ids are consecutive, so a response stays until this many newer responses are added: 0.4 s at 10,000
-    /// writes per second, twice as long as the member waits before it asks.</summary>
+    /// <summary>How many responses are kept. A member's ids are consecutive, so a response is evicted after this many newer ones. At 10,000 writes per second
+    /// that takes 0.4 s, twice as long as the member waits before it queries.</summary>
     public const int MaxResponses = 4096;
 
-    /// <summary>The size limit for a cached response. Longer responses include a key's previous value; if one is lost, its outcome is reported as
-    /// unknown.</summary>
+    /// <summary>The size limit for a cached response. A longer response, such as one with a key's previous value, is not cached. If it is lost, the outcome is
+    /// reported as unknown.</summary>
     public const int MaxResponseBytes = 2 << 10;
 
     private readonly ForwardedResult[] _responses = new ForwardedResult[MaxResponses];

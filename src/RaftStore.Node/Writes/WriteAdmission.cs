@@ -24,7 +24,7 @@ internal sealed class WriteAdmission(LoopContext context, LogState log)
     /// <returns><see cref="RefusalReason.None"/>, or why the write must be refused; null if it only has to wait for the disk.</returns>
     public RefusalReason? TryAdmit(WriteWaiter write)
     {
-        // Commands that free space are always accepted: deletions, compactions, and settings that shorten the history.
+        // Commands that free space are accepted even if memory or disk space is low: deletions, compactions, and settings that shorten the history.
         bool freesSpace = !KvCommand.MayGrow(write.Command.Span);
         if (context.IsLowOnMemory && !freesSpace)
         {

@@ -6,8 +6,8 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Core;
 
-/// <summary>The consensus core of one member: inputs go in, one ordered batch of work comes out. It does no I/O, starts no thread and reads no clock, so its
-/// inputs and its seed decide the run. Not thread-safe.</summary>
+/// <summary>The consensus core of one member. It takes inputs and produces ordered batches of work. It does no I/O, starts no thread and reads no clock, so its
+/// inputs and its seed fully determine its behavior. Not thread-safe.</summary>
 public sealed partial class RaftNode
 {
     private readonly CoreState _state;
@@ -16,7 +16,7 @@ public sealed partial class RaftNode
 
     /// <summary>Starts as a follower in the term that was read from disk.</summary>
     /// <exception cref="ArgumentException">An option is out of range.</exception>
-    /// <exception cref="RaftInvariantException">The data on disk is impossible: the log has gaps, or an entry's term is too high.</exception>
+    /// <exception cref="RaftInvariantException">The data on disk is inconsistent: the log has gaps, or an entry's term is too high.</exception>
     public RaftNode(RaftOptions options, RaftInitialState initial)
     {
         options.Validate();
@@ -31,8 +31,8 @@ public sealed partial class RaftNode
         }
     }
 
-    /// <summary>Tells the node the time, and does everything that is due.</summary>
-    /// <param name="nowMs">Monotonic milliseconds; an earlier value than before changes nothing.</param>
+    /// <summary>Advances the node's clock and runs all timers that are due.</summary>
+    /// <param name="nowMs">Monotonic time in milliseconds. A value lower than the previous one is ignored.</param>
     public void Tick(long nowMs)
     {
         if (nowMs >= _state.NowMs)
@@ -42,10 +42,10 @@ public sealed partial class RaftNode
         }
     }
 
-    /// <summary>Handles a message. An invalid message (another receiver, misaligned batches, an impossible term) is dropped.</summary>
-    /// <remarks>The caller has checked that the sender belongs to this cluster. <see cref="TermGuard"/> decides whether the message counts, since two
-    /// nodes may know different configurations for a while.</remarks>
-    /// <exception cref="LostEntriesException">The leader knows of entries that this node acknowledged but no longer has.</exception>
+    /// <summary>Handles a message. An invalid message (wrong recipient, misaligned batches, an impossible term) is dropped.</summary>
+    /// <remarks>The caller has checked that the sender belongs to this cluster. <see cref="TermGuard"/> decides whether to accept the message, since two nodes
+    /// may know different configurations for a while.</remarks>
+    /// <exception cref="LostEntriesException">This node has lost entries that it acknowledged to the leader.</exception>
     /// <exception cref="RaftInvariantException">A safety rule is broken.</exception>
     public void Step(Message message)
     {
@@ -61,7 +61,7 @@ public sealed partial class RaftNode
                 VoteRules.Respond(request, _state, mayGrant: !_role.IsInContactWithLeader && _termGuard.IsPlausible(request, _role));
                 return;
             case VoteRequest { IsTransfer: false } request when request.Term > Term && _role.IsInContactWithLeader:
-                // Thesis §4.2.3: while there is a leader, a candidate that cannot hear the leader must not change this node's term or get its vote.
+                // Thesis §4.2.3: a candidate that cannot reach a working leader must not change this node's term or get its vote.
                 return;
             case PreVoteResponse { VoteGranted: true } response:
                 if (response.Term == Term + 1)
@@ -92,8 +92,8 @@ public sealed partial class RaftNode
         StepInTerm(message);
     }
 
-    /// <summary>Appends commands to the log if this node leads, in batches of at most <see cref="EntryBatch.SealBytes"/>: all of them or none. The
-    /// payloads are copied.</summary>
+    /// <summary>Appends commands to the log if this node is the leader. Either all commands are appended or none, in batches of at most
+    /// <see cref="EntryBatch.SealBytes"/>. The payloads are copied.</summary>
     /// <exception cref="ArgumentException">There is no command, or one is too large for a batch.</exception>
     public ProposeResult Propose(ReadOnlySpan<ReadOnlyMemory<byte>> commands)
     {
@@ -118,20 +118,21 @@ public sealed partial class RaftNode
 
     /// <summary>Changes the members, if this node leads. Voters change through a joint configuration. Once the joint configuration has committed, this leader
     /// or a later leader leaves it automatically (thesis §4.3).</summary>
-    /// <returns>Whether the change started. If appended, the change is done once that entry has committed and no joint configuration is active. Until then a
-    /// new leader may undo it.</returns>
+    /// <returns>Whether the change started. An appended change is complete once its entry is committed and no joint configuration is active. Until then, a new
+    /// leader may undo the change.</returns>
     public MembershipResult ChangeMembership(MembershipChange change) => _role.ChangeMembership(change);
 
-    /// <summary>Transfers leadership to another voter (thesis §3.10). Meanwhile proposals are refused. The transfer ends when another node leads, or after a
-    /// minimum election timeout; then this node accepts proposals again.</summary>
-    /// <param name="target">The voter that should lead; <see cref="NodeId.None"/> lets the leader choose the one with the longest log.</param>
+    /// <summary>Transfers leadership to another voter (thesis §3.10). Proposals are refused during the transfer. If no other node becomes leader within the
+    /// minimum election timeout, the transfer is aborted and this node accepts proposals again.</summary>
+    /// <param name="target">The voter that should lead; <see cref="NodeId.None"/> lets the leader choose the voter with the longest log.</param>
     public TransferStatus TransferLeadership(NodeId target) => _role.TransferLeadership(target);
 
     /// <summary>Asks for the index that a linearizable read must wait for; a follower forwards the request to the leader. A later <see cref="Ready"/> reports
     /// success or failure.</summary>
     public void ReadIndex(ReadId id) => _role.ReadIndex(id);
 
-    /// <summary>Learns a commit index from a message of the caller's own protocol. The index is ignored unless the sender leads in this term.</summary>
+    /// <summary>Accepts a commit index that arrived in one of the caller's own messages. The index is ignored unless the sender is the current
+    /// leader.</summary>
     public void LearnCommit(Message carrier, long commitIndex)
     {
         if (_role is Follower follower && (carrier.From, carrier.Term) == (follower.LeaderId, Term))
@@ -150,13 +151,13 @@ public sealed partial class RaftNode
         return output.Take();
     }
 
-    /// <summary>The next committed batch after the given entry, or null. The batch may not be durable on this node yet. Applying takes time, so batches are not
-    /// part of a <see cref="Ready"/>: the caller asks for them at its own pace.</summary>
+    /// <summary>Returns the next committed batch after the given entry, or null. The batch may not be durable on this node yet. Committed batches are not part
+    /// of a <see cref="Ready"/>, so that the caller can apply them at its own pace.</summary>
     /// <param name="afterIndex">The last entry of the previous batch: the applied entry or a later one.</param>
     public EntryBatch? NextToApply(long afterIndex) => _state.NextToApply(afterIndex);
 
-    /// <summary>Call this once the batches up to that index are applied and visible to readers.</summary>
-    /// <exception cref="RaftInvariantException">The index does not end a committed batch, or was already applied.</exception>
+    /// <summary>Call this once the batches up to the given index are applied and visible to readers.</summary>
+    /// <exception cref="RaftInvariantException">The index is not the end of a committed batch, or was already applied.</exception>
     public void Applied(long index) => _state.ApplyTo(index, _role is Leader leader ? leader.ReplicatedIndex : index);
 
     /// <summary>Call this once the disk has made the given persist request durable. Requests finish in order, so a token also covers all earlier
@@ -168,8 +169,8 @@ public sealed partial class RaftNode
         Become(_role.Persisted());
     }
 
-    /// <summary>Whether this node has log space and memory left. A node without capacity transfers leadership to a voter that has some, and lets others
-    /// campaign first.</summary>
+    /// <summary>Whether this node has log space and memory left. A leader without capacity transfers leadership to a voter with capacity. A follower without
+    /// capacity lets other nodes campaign first.</summary>
     public Capacity Capacity { get => _state.Capacity; set => _state.Capacity = value; }
 
     /// <summary>Why this node last stopped leading. The value has no meaning while it leads.</summary>
@@ -178,7 +179,7 @@ public sealed partial class RaftNode
     /// <summary>False if too few voters have log space, so that proposals to this leader might never commit.</summary>
     public bool HasCapacityOnMajority => _role is not Leader leader || leader.HasCapacityOnMajority;
 
-    /// <summary>Call this when the connection to a peer broke or is new. Messages in flight are lost, so the peer is probed again.</summary>
+    /// <summary>Call this when the connection to a peer is lost or reestablished. Messages in flight are lost, so the peer is probed again.</summary>
     public void PeerUnreachable(NodeId peer)
     {
         if (peer != Id)
@@ -206,16 +207,16 @@ public sealed partial class RaftNode
         set => _state.IsApplyPaused = value;
     }
 
-    /// <summary>Replaces this node's applied state with a durable snapshot, whose entries are all committed here. The log stays as it is. The caller must
-    /// switch to the new state now, before it applies anything else.</summary>
+    /// <summary>Replaces this node's applied state with a durable snapshot. All of the snapshot's entries must be committed here. The log is unchanged. The
+    /// caller must switch to the new state now, before it applies anything else.</summary>
     /// <exception cref="RaftInvariantException">The snapshot ends before the applied state, beyond the committed entries, or inside a batch.</exception>
     public void ReplaceState(SnapshotMetadata snapshot) => _state.ReplaceState(snapshot.LastIncluded);
 
     /// <summary>Delivers the result of one of the <see cref="Ready.LogFetchRequests"/>.</summary>
     public void LogFetched(LogFetchResponse fetched) => (_role as Leader)?.LogFetched(fetched);
 
-    /// <summary>Call this when the transfer of a snapshot to that peer has ended: the peer responded with the whole length, or the sender gave up. The peer is
-    /// probed for what it needs next. A later heartbeat response would show the same; this call avoids the wait.</summary>
+    /// <summary>Call this when a snapshot transfer to the peer has ended: the peer acknowledged the whole file, or the sender gave up. The leader then probes
+    /// the peer at once, instead of waiting for the next heartbeat response.</summary>
     public void SnapshotSendingEnded(NodeId peer)
     {
         if (peer != Id)
@@ -225,8 +226,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>Replaces the log with a received snapshot. Call this once every chunk has arrived and the file is verified and durable.</summary>
-    /// <returns>False if the snapshot is stale, because this node has committed as much already: nothing changed, and the caller drops the file. If true, the
-    /// caller must switch to the snapshot's state now, before it applies anything else.</returns>
+    /// <returns>False if this node has already committed everything in the snapshot. In that case nothing changes, and the caller deletes the file. If true,
+    /// the caller must switch to the snapshot's state now, before it applies anything else.</returns>
     public bool InstallSnapshot(SnapshotMetadata snapshot)
     {
         if (snapshot.LastIncluded.Index <= CommitIndex)
@@ -269,7 +270,7 @@ public sealed partial class RaftNode
 
                 return;
             case TimeoutNow when _role.LeaderId != message.From:
-                // Only the leader that this node follows may transfer leadership to it, once this node has acknowledged its whole log.
+                // Accept a leadership transfer only from the leader that this node follows.
                 _state.DroppedMessages++;
                 return;
             case AppendEntries or Heartbeat or Protocol.InstallSnapshot or TimeoutNow:
@@ -291,8 +292,8 @@ public sealed partial class RaftNode
         Become(_role.Step(message));
     }
 
-    // Figure 2, rules for all servers: a higher term makes every node a follower. The running election timeout continues, so that a candidate that cannot win
-    // does not keep other nodes from campaigning. A leader has no election timeout running, so it starts one.
+    // Figure 2, rules for all servers: a higher term makes every node a follower. The election timer is not reset, so that a candidate that cannot win does not
+    // delay other campaigns. A leader has no election timer running, so it starts the timer here.
     private void EnterTerm(long term)
     {
         if (_role.Kind == RaftRole.Leader)

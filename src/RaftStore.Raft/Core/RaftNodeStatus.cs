@@ -20,7 +20,7 @@ public sealed partial class RaftNode
     /// <summary>The leader of <see cref="Term"/>; <see cref="NodeId.None"/> if it is not known.</summary>
     public NodeId Leader => _role.LeaderId;
 
-    /// <summary>True if <see cref="Leader"/> was heard within the minimum election timeout, or if this node leads and has a quorum.</summary>
+    /// <summary>True if a message from <see cref="Leader"/> arrived within the minimum election timeout, or if this node leads and has a quorum.</summary>
     public bool IsInContactWithLeader => _role.IsInContactWithLeader;
 
     /// <summary>True if this node leads and has applied its term's no-op.</summary>
@@ -29,13 +29,13 @@ public sealed partial class RaftNode
     /// <summary>The active configuration: the last one in the log, which may be uncommitted.</summary>
     public Configuration Configuration => _state.Configuration;
 
-    /// <summary>True if that node is a member in a configuration that this node knows, and its removal is not committed.</summary>
+    /// <summary>True if the given node is a member of any known configuration, and its removal is not committed.</summary>
     public bool Knows(NodeId node) => _state.Knows(node);
 
     /// <summary>The index of the entry that contains <see cref="Configuration"/>.</summary>
     public long ConfigurationIndex => _state.ConfigurationIndex;
 
-    /// <summary>The members as of the last applied entry, as a snapshot would record them. They are committed, so they never revert.</summary>
+    /// <summary>The members as of the last applied entry, as a snapshot would record them. This configuration is committed, so it never reverts.</summary>
     public Configuration AppliedConfiguration => _state.ConfigurationAt(AppliedIndex);
 
     /// <summary>The target of this leader's leadership transfer; <see cref="NodeId.None"/> if there is none.</summary>
@@ -44,7 +44,7 @@ public sealed partial class RaftNode
     /// <summary>The last entry known to be committed.</summary>
     public long CommitIndex => _state.CommitIndex;
 
-    /// <summary>The last applied entry; it always ends a batch.</summary>
+    /// <summary>The last applied entry, which is always the end of a batch.</summary>
     public long AppliedIndex => _state.Log.AppliedIndex;
 
     /// <summary>The last entry that is durable here and has not been replaced since.</summary>
@@ -62,11 +62,11 @@ public sealed partial class RaftNode
     /// <summary>Bytes of all entries in memory: those that are not applied yet, and those kept for followers.</summary>
     public long LogMemoryBytes => _state.Log.UnappliedBytes + _state.Log.AppliedBytes;
 
-    /// <summary>How many messages were dropped as invalid: wrong receiver, not a member, misaligned batches, numbers out of range, or a second leader in one
+    /// <summary>How many messages were dropped as invalid: wrong recipient, not a member, misaligned batches, numbers out of range, or a second leader in one
     /// term. Stale messages do not count.</summary>
     public long DroppedMessages => _state.DroppedMessages;
 
-    /// <summary>The log in memory, for a simulation that checks rules between two steps.</summary>
+    /// <summary>The in-memory log, exposed so that simulations can check invariants between steps.</summary>
     internal RaftLog Log => _state.Log;
 
     /// <summary>The node's options, exposed for simulations.</summary>
@@ -84,7 +84,7 @@ public sealed partial class RaftNode
     /// <summary>What the leader knows about each member; empty on other nodes. Each call builds a new list.</summary>
     public IReadOnlyList<MemberProgress> Progress => _role is Leader leader ? leader.DescribeProgress() : [];
 
-    /// <summary>An upper bound on how old this node's applied state is at <paramref name="nowMs"/>, in milliseconds; -1 if it has never heard from a
+    /// <summary>An upper bound on how old this node's applied state is at <paramref name="nowMs"/>, in milliseconds; -1 if it has never been in contact with a
     /// leader.</summary>
     public long StalenessMs(long nowMs)
     {

@@ -6,7 +6,7 @@ namespace RaftStore.Raft.Core;
 /// <summary>Handles messages of an earlier term (Figure 2, receivers, step 1).</summary>
 internal static class StaleMessages
 {
-    /// <summary>Refuses a request, so that its sender learns the new term. Late responses are ignored.</summary>
+    /// <summary>Rejects a stale request, so that its sender learns the new term. Stale responses are ignored.</summary>
     public static void Respond(Message message, CoreState state)
     {
         Message? response = message switch

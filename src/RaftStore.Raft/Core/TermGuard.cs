@@ -4,35 +4,35 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Core;
 
-/// <summary>Decides which messages and terms this node accepts. In Figure 2, a node adopts any higher term it hears of. But anybody who can reach a peer port
-/// can send a term, and a term never goes back: one message with the highest possible term would prevent every later election.</summary>
+/// <summary>Decides which messages and terms this node accepts. In Figure 2, a node adopts any higher term it receives. But anybody who can reach a peer port
+/// can send a term, and terms never decrease. So one message with the highest possible term would prevent every later election.</summary>
 /// <remarks>
 /// <list type="bullet">
 /// <item>This node accepts a member's term if elections could have raised the term that far.</item>
-/// <item>While there is a leader, a sender that is in no known configuration cannot change this node's term or role. But entries that this node lacks may have
-/// added the sender, and only its log may be able to win an election (thesis §4.1). So its messages are accepted after a long time without a leader.</item>
-/// </list> </remarks>
+/// <item>While there is a leader, an unknown sender cannot change this node's term or role. But the sender may be a new member, added by entries that this node
+/// lacks. It may even be the only node that can win an election (thesis §4.1). So its messages are accepted after a long time without a leader.</item> </list>
+/// </remarks>
 internal sealed class TermGuard(CoreState state)
 {
-    /// <summary>How far a term may be above the highest one that a member has used. One election per second would take twelve days to get there, so a node that
-    /// was away can still rejoin.</summary>
+    /// <summary>How far a term may exceed the highest term seen from a member. At one election per second, reaching this limit takes twelve days, so a node
+    /// that was offline can still rejoin.</summary>
     public const long MaxTermsAhead = 1 << 20;
 
-    /// <summary>How far a non-member's term may be above the highest term that a member has used. The limit is small, so that the members still accept this
-    /// node's term after it has adopted a non-member's term.</summary>
+    /// <summary>How far a non-member's term may exceed the highest term seen from a member. The limit is small, so that the members still accept this node's
+    /// term after it has adopted a non-member's term.</summary>
     public const long MaxNonMemberTermsAhead = MaxTermsAhead / 64;
 
     /// <summary>The highest term accepted from a member. Terms from non-members are not recorded here: otherwise non-members could raise this node's term step
-    /// by step, until the members refuse it.</summary>
+    /// by step, until the members reject that term.</summary>
     private long _highestMemberTerm = state.Term;
 
     /// <summary>True if this sender may send this kind of message. A removed node may not campaign, and a response is accepted only from a node that was asked.
-    /// A leader's messages are accepted until its removal is committed.</summary>
+    /// Messages from a leader are accepted until that leader's removal is committed.</summary>
     public bool MayReceive(Message message, Role role) => message switch
     {
         PreVoteRequest or VoteRequest => !state.Configuration.WasRemoved(message.From),
 
-        // A removed member still transfers its leadership, and acknowledges the entry that removed it. It never raises a term.
+        // A removed member may still transfer its leadership and acknowledge its own removal. It may not raise the term.
         _ when state.IsRemoved(message.From) => message.Term == state.Term && (message is TimeoutNow || role.ExpectsResponsesFrom(message.From)),
         AppendEntries or Heartbeat or InstallSnapshot or TimeoutNow => true,
         _ => state.Configuration.IsMember(message.From) || role.ExpectsResponsesFrom(message.From),
@@ -61,7 +61,7 @@ internal sealed class TermGuard(CoreState state)
     private bool IsPlausible(long term, bool isTrusted)
         => isTrusted ? term <= _highestMemberTerm + MaxTermsAhead : state.IsLongWithoutLeader && term <= _highestMemberTerm + MaxNonMemberTermsAhead;
 
-    // This node may not know yet that its leader, or the candidate it voted for, is a member.
+    // Also trust the leader and the candidate that got this node's vote, because this node may not know yet that they are members.
     private bool IsTrusted(NodeId from, Role role)
         => state.Knows(from) || role.LeaderId == from || state.HardState.VotedFor == from || role.ExpectsResponsesFrom(from);
 }

@@ -2,17 +2,17 @@ using RaftStore.Raft.Membership;
 
 namespace RaftStore.Raft.Log;
 
-/// <summary>The active configuration, and the earlier configurations that a truncation or a snapshot may still need. A configuration takes effect with its
-/// entry, committed or not (thesis §4.1).</summary>
-/// <remarks>Invariants: the indexes rise strictly, and the first index belongs to the newest configuration at or before the applied entry.</remarks>
+/// <summary>The active configuration, and the earlier configurations that a truncation or a snapshot may still need. A configuration takes effect as soon as
+/// its entry is appended (thesis §4.1).</summary>
+/// <remarks>Invariants: the indexes are strictly increasing, and the first index belongs to the newest configuration at or before the applied entry.</remarks>
 internal sealed class ConfigurationLog
 {
     private readonly List<(long Index, Configuration Configuration)> _entries = [];
 
-    // A node that joins is told the current members, and then receives old entries that contain earlier configurations.
+    // The starting configuration is kept, because a joining node starts with the current members and then receives entries with older configurations.
     private readonly Configuration _first;
 
-    /// <summary>Starts with the active configuration after entry <paramref name="index"/>.</summary>
+    /// <summary>Starts with the configuration that is active after entry <paramref name="index"/>.</summary>
     public ConfigurationLog(long index, Configuration configuration)
     {
         _first = configuration;
@@ -25,7 +25,7 @@ internal sealed class ConfigurationLog
     /// <summary>The index of the entry or snapshot that holds <see cref="Current"/>; 0 for the initial configuration.</summary>
     public long CurrentIndex => _entries[^1].Index;
 
-    /// <summary>True if <paramref name="id"/> is a member of any retained configuration, or of the first one.</summary>
+    /// <summary>True if <paramref name="id"/> is a member of any retained configuration, or of the starting configuration.</summary>
     public bool Knows(NodeId id)
     {
         foreach ((_, Configuration configuration) in _entries)
@@ -88,7 +88,7 @@ internal sealed class ConfigurationLog
         }
     }
 
-    /// <summary>Records that a snapshot of the state after <paramref name="index"/> replaced the log up to there, or all of it.</summary>
+    /// <summary>Records that a snapshot replaced the log up to <paramref name="index"/>, or replaced the whole log.</summary>
     public void Installed(long index, Configuration configuration, bool keepsSuffix)
     {
         _entries.RemoveAll(entry => entry.Index <= index || !keepsSuffix);

@@ -1,9 +1,9 @@
 namespace RaftStore.Raft.Log;
 
-/// <summary>Tracks which part of the log is on disk. The disk reports which request it has finished. If entries were truncated after that request was made, the
-/// new entries at their indexes do not count as durable (the ABA problem of asynchronous disks).</summary>
-/// <remarks>Invariants: <see cref="DurableIndex"/> falls only through <see cref="Truncated"/>, and every outstanding request claims at most the entries that
-/// were in the log when it was made and have stayed there since.</remarks>
+/// <summary>Tracks which part of the log is on disk. The disk reports which request it has finished. Entries may be truncated and replaced while a request is
+/// in progress. The replacements must not count as durable (the ABA problem of asynchronous disks).</summary>
+/// <remarks>Invariants: <see cref="DurableIndex"/> decreases only in <see cref="Truncated"/>. An outstanding request covers only entries that have been in the
+/// log ever since the request was made.</remarks>
 internal sealed class DurabilityTracker(long durableIndex)
 {
     private readonly List<Outstanding> _outstanding = [];
@@ -23,7 +23,7 @@ internal sealed class DurabilityTracker(long durableIndex)
     /// <summary>True if the newest hard state given to the disk is durable.</summary>
     public bool IsHardStateDurable => _lastCompleted >= HardStateToken.Value;
 
-    /// <summary>Since when the disk has made no progress on outstanding requests, in monotonic milliseconds; -1 if there are none.</summary>
+    /// <summary>When the current wait for the disk began, in monotonic milliseconds; -1 if no request is outstanding.</summary>
     public long StalledSinceMs => _outstanding.Count == 0 ? -1 : Math.Max(_outstanding[0].RequestedMs, _lastCompletedMs);
 
     /// <summary>Records that a request went to the disk. Once the request is done, the log on disk ends at <paramref name="lastIndex"/>.</summary>
@@ -40,7 +40,7 @@ internal sealed class DurabilityTracker(long durableIndex)
         return token;
     }
 
-    /// <summary>Records that a request and all before it are durable. Completing a token again changes nothing.</summary>
+    /// <summary>Records that a request and all earlier requests are durable. Completing a token again changes nothing.</summary>
     /// <exception cref="RaftInvariantException">No such request was ever made.</exception>
     public void Persisted(PersistToken token, long nowMs)
     {
@@ -57,8 +57,7 @@ internal sealed class DurabilityTracker(long durableIndex)
         _lastCompleted = Math.Max(_lastCompleted, token.Value);
     }
 
-    /// <summary>Records that entries from <paramref name="index"/> onwards were removed from the log: writes of them that are still in progress no longer
-    /// count.</summary>
+    /// <summary>Records that entries from <paramref name="index"/> onwards were truncated. Pending writes of those entries no longer count.</summary>
     public void Truncated(long index)
     {
         DurableIndex = Math.Min(DurableIndex, index - 1);

@@ -12,7 +12,7 @@ public enum EntryKind : byte
     /// <summary>A command for the state machine.</summary>
     Command = 1,
 
-    /// <summary>A configuration of the cluster (thesis §4.1), as <see cref="ConfigurationCodec"/> writes it. It is alone in its batch.</summary>
+    /// <summary>A configuration of the cluster (thesis §4.1), encoded by <see cref="ConfigurationCodec"/>. It is the only entry in its batch.</summary>
     Configuration = 2,
 }
 
@@ -22,16 +22,16 @@ public readonly ref struct Entry(EntryId id, EntryKind kind, ReadOnlySpan<byte> 
     /// <summary>The entry's index and term.</summary>
     public EntryId Id { get; } = id;
 
-    /// <summary>What the payload is.</summary>
+    /// <summary>The kind of payload.</summary>
     public EntryKind Kind { get; } = kind;
 
     /// <summary>The entry's bytes; valid as long as the batch.</summary>
     public ReadOnlySpan<byte> Payload { get; } = payload;
 }
 
-/// <summary>A sealed run of contiguous entries of one term: the unit in which the log is written, sent and checked. The leader that seals it creates
-/// its bytes once; they are the same in every log, on every disk and on the wire. A batch is never split, so two logs that share one of its entries
-/// share all of them. Immutable; it owns its bytes.</summary>
+/// <summary>A sealed run of contiguous entries of one term: the unit in which the log is written, sent and checked. The leader encodes a batch
+/// once, and the same bytes are used in every log, on every disk and on the wire. A batch is never split, so a log has either all of a batch's entries or
+/// none. A batch is immutable and owns its bytes.</summary>
 /// <remarks>
 /// Little-endian:
 /// <code>
@@ -54,11 +54,11 @@ public sealed class EntryBatch
     /// <summary>Bytes before each entry's payload.</summary>
     public const int EntryHeaderBytes = 5;
 
-    /// <summary>The largest accepted batch: the largest value that can be configured (16 MiB), plus a key and the command's frame. A decoder refuses a
-    /// longer one before it allocates anything.</summary>
+    /// <summary>The largest accepted batch: the largest value that can be configured (16 MiB), plus a key and the command's frame. A decoder rejects a longer
+    /// batch before it allocates anything.</summary>
     public const int MaxLengthBytes = (16 << 20) + (64 << 10);
 
-    /// <summary>A leader seals a batch before it grows beyond this size; a larger entry gets its own batch. Up to this size a sync costs no more than for a
+    /// <summary>A leader seals a batch before it grows beyond this size; a larger entry gets its own batch. Syncing this much costs no more than syncing a
     /// small write.</summary>
     public const int SealBytes = 256 << 10;
 
@@ -90,13 +90,13 @@ public sealed class EntryBatch
     /// <summary>The term of all entries in the batch.</summary>
     public long Term { get; }
 
-    /// <summary>Cluster time when the batch was sealed, in milliseconds; never less than that of the batch before it.</summary>
+    /// <summary>Cluster time when the batch was sealed, in milliseconds; never less than the previous batch's time.</summary>
     public long ClusterTimeMs { get; }
 
     /// <summary>The index of the last entry.</summary>
     public long LastIndex => FirstIndex + Count - 1;
 
-    /// <summary>The kind of the first entry. A configuration is alone in its batch.</summary>
+    /// <summary>The kind of the first entry. A configuration is always the only entry in its batch.</summary>
     public EntryKind Kind => (EntryKind)Bytes.Span[HeaderBytes + sizeof(uint)];
 
     /// <summary>The index and term of the last entry.</summary>
@@ -109,11 +109,11 @@ public sealed class EntryBatch
     public int LengthBytes => Bytes.Length;
 
     /// <summary>Seals entries of one kind into a batch; the payloads are copied.</summary>
-    /// <param name="first">Index of the first entry and term of all.</param>
+    /// <param name="first">The index of the first entry, and the term of all entries.</param>
     /// <param name="clusterTimeMs">Cluster time in milliseconds.</param>
     /// <param name="kind">The kind of every entry.</param>
-    /// <param name="payloads">At least one.</param>
-    /// <param name="maxBytes">Takes only the first payloads that fit a batch of this size, but at least one; <see cref="Count"/> tells how many.</param>
+    /// <param name="payloads">The payloads; at least one.</param>
+    /// <param name="maxBytes">The maximum batch size. The batch takes as many payloads as fit, but at least one; see <see cref="Count"/>.</param>
     public static EntryBatch Seal(EntryId first, long clusterTimeMs, EntryKind kind, ReadOnlySpan<ReadOnlyMemory<byte>> payloads, int maxBytes = int.MaxValue)
     {
         Invariant.Check(payloads.Length > 0 && first.Index > 0 && first.Term > 0, $"a batch cannot have {payloads.Length} entries at {first}");
@@ -148,7 +148,7 @@ public sealed class EntryBatch
         return new EntryBatch(bytes);
     }
 
-    /// <summary>The length of the batch that starts with these eight bytes; -1 if no batch can start like that.</summary>
+    /// <summary>The length of the batch that starts with these eight bytes; -1 if they are not a valid start of a batch.</summary>
     public static int PeekLengthBytes(ReadOnlySpan<byte> start)
     {
         if (start.Length < 8)
@@ -162,7 +162,7 @@ public sealed class EntryBatch
 
     /// <summary>Reads a batch and checks all of it: checksum, lengths and every entry. The batch references <paramref name="bytes"/>, so the caller must not
     /// change the bytes afterwards.</summary>
-    /// <returns>Null, and the reason, if the bytes are not a valid batch.</returns>
+    /// <returns>Null if the bytes are not a valid batch; the error then gives the reason.</returns>
     public static EntryBatch? TryDecode(ReadOnlyMemory<byte> bytes, out string? error)
     {
         ReadOnlySpan<byte> span = bytes.Span;
@@ -172,7 +172,7 @@ public sealed class EntryBatch
 
     /// <summary>Checks bytes as <see cref="TryDecode"/> does, but copies them only if the batch is wanted.</summary>
     /// <param name="wantedAfter">The batch is wanted if its last entry has a higher index than this.</param>
-    /// <param name="range">The range of its entries, if it is a valid batch.</param>
+    /// <param name="range">The range of the batch's entries, if the batch is valid.</param>
     /// <param name="batch">The batch; null if it is not wanted or not valid.</param>
     /// <returns>False if the bytes are not a valid batch.</returns>
     public static bool TryCopy(ReadOnlySpan<byte> bytes, long wantedAfter, out EntryRange range, out EntryBatch? batch)
@@ -255,7 +255,7 @@ public sealed class EntryBatch
         _ => $"has kind {(byte)kind}, which this version does not know",
     };
 
-    /// <summary>A cursor over a batch's entries. It can be kept and continued later.</summary>
+    /// <summary>A cursor over a batch's entries. It can be stored and resumed later.</summary>
     public struct Enumerator
     {
         private readonly EntryBatch _batch;
@@ -270,7 +270,7 @@ public sealed class EntryBatch
             _nextOffset = HeaderBytes;
         }
 
-        /// <summary>The entry the cursor is on.</summary>
+        /// <summary>The current entry.</summary>
         public readonly Entry Current
         {
             get

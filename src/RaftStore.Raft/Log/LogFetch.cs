@@ -1,16 +1,16 @@
 namespace RaftStore.Raft.Log;
 
-/// <summary>A request to read entries from the log on disk, for a follower that needs entries that are no longer in memory.</summary>
+/// <summary>A request to read entries from the log on disk. It is made when a follower needs entries that are no longer in memory.</summary>
 /// <param name="Follower">The follower that needs the entries.</param>
 /// <param name="Term">The term in which this node leads.</param>
-/// <param name="NotAfter">Reading starts after the last entry whose index and term are both at most those of this id.</param>
+/// <param name="NotAfter">Reading starts after the last entry whose index and term do not exceed this bound.</param>
 /// <param name="UpTo">Stop after the batch with this entry, which is already applied.</param>
 /// <param name="MaxBytes">Maximum bytes of entries; a larger batch is returned alone.</param>
 public readonly record struct LogFetchRequest(NodeId Follower, long Term, EntryId NotAfter, long UpTo, int MaxBytes);
 
 /// <summary>The response to a <see cref="LogFetchRequest"/>.</summary>
-/// <param name="Request">The request that this responds to.</param>
-/// <param name="Before">The entry before the first batch; null if the log on disk no longer reaches back that far.</param>
+/// <param name="Request">The original request.</param>
+/// <param name="Before">The entry before the first batch; null if the requested entries are no longer available.</param>
 /// <param name="Batches">Consecutive batches of this node's own log; empty if <paramref name="Before"/> is null.</param>
-/// <param name="LogBaseIndex">The log on disk starts after this index. A snapshot for the follower must include it.</param>
+/// <param name="LogBaseIndex">The log on disk starts after this index. A snapshot for the follower must include this index.</param>
 public sealed record LogFetchResponse(LogFetchRequest Request, EntryId? Before, IReadOnlyList<EntryBatch> Batches, long LogBaseIndex);

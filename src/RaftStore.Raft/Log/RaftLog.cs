@@ -1,12 +1,13 @@
 namespace RaftStore.Raft.Log;
 
-/// <summary>The part of the log in memory: everything that is not both applied and durable here, plus a window of older batches for followers that are behind.
-/// The unit is the sealed batch.</summary>
-/// <remarks> Invariants: the batches are contiguous from <see cref="Base"/> onwards, their terms and cluster times never fall, <see cref="Base"/> ≤ applied ≤
-/// last, and applied is the end of a batch. A batch that was applied is never truncated, and only batches that are applied and durable are evicted. </remarks>
+/// <summary>The in-memory part of the log. It holds all entries that are not yet applied or not yet durable, plus a window of older batches for lagging
+/// followers. Entries are stored in sealed batches.</summary>
+/// <remarks> Invariants: the batches are contiguous from <see cref="Base"/> onwards, their terms and cluster times never decrease, <see cref="Base"/> ≤ applied
+/// ≤ last, and applied is the end of a batch. A batch that was applied is never truncated, and only batches that are applied and durable are evicted.
+/// </remarks>
 internal sealed class RaftLog
 {
-    /// <summary>Entries that all followers have may fill 1/32 of the catch-up window. They are kept in case the leader changes.</summary>
+    /// <summary>Fully replicated entries may use 1/32 of the catch-up window. They are kept in case the leader changes.</summary>
     private const int ReplicatedDivisor = 32;
 
     private readonly long _catchUpBytes;
@@ -16,7 +17,7 @@ internal sealed class RaftLog
     private int _head;
     private long _appliedBytes;
 
-    /// <summary>An empty log after <paramref name="start"/>; everything up to there is applied.</summary>
+    /// <summary>Creates an empty log after <paramref name="start"/>. All entries up to that point are applied.</summary>
     public RaftLog(EntryId start, long clusterTimeMs, long catchUpBytes)
     {
         Base = start;
@@ -25,7 +26,7 @@ internal sealed class RaftLog
         _catchUpBytes = catchUpBytes;
     }
 
-    /// <summary>The entry just before the first one in memory. It is applied, so it is committed, and every later leader has it.</summary>
+    /// <summary>The entry just before the first one in memory. This entry is applied and therefore committed, so every later leader has it.</summary>
     public EntryId Base { get; private set; }
 
     /// <summary>The cluster time of the batch whose last entry is <see cref="Base"/>, in milliseconds.</summary>
@@ -49,10 +50,10 @@ internal sealed class RaftLog
     /// <summary>Bytes of applied batches still in memory.</summary>
     public long AppliedBytes => _appliedBytes;
 
-    /// <summary>The batch at that position; 0 is the oldest in memory.</summary>
+    /// <summary>The batch at the given position; 0 is the oldest in memory.</summary>
     public EntryBatch this[int position] => _ring[(_head + position) & (_ring.Length - 1)];
 
-    /// <summary>The position of the batch that holds <paramref name="index"/>, or <see cref="Count"/> if the log ends before it. The index must be
+    /// <summary>The position of the batch that holds <paramref name="index"/>, or <see cref="Count"/> if the log ends before that index. The index must be
     /// after <see cref="Base"/>.</summary>
     public int PositionOf(long index)
     {
@@ -88,17 +89,17 @@ internal sealed class RaftLog
             return -1;
         }
 
-        // Terms rise along the log, and usually everything in memory has the same one.
+        // Terms never decrease along the log, and usually all entries in memory have the same term.
         return this[0].Term == Last.Term ? Last.Term : this[PositionOf(index)].Term;
     }
 
-    /// <summary>True if this log holds that entry and it ends a batch (or is <see cref="Base"/>).</summary>
+    /// <summary>True if this log holds the given entry as the end of a batch, or as <see cref="Base"/>.</summary>
     public bool HoldsBoundary(EntryId entry) => entry.Index >= Base.Index && LastBoundary(entry.Index, entry.Term) == entry;
 
-    /// <summary>The last batch end at or before <paramref name="index"/> with at most that term; null if it is older than the entries in memory.</summary>
+    /// <summary>The last batch end whose index and term do not exceed the arguments; null if that entry is no longer in memory.</summary>
     public EntryId? LastBoundary(long index, long term)
     {
-        // Indexes and terms both rise along the log, so the matching batches form a prefix.
+        // Indexes and terms never decrease along the log, so the matching batches form a prefix.
         int low = 0;
         int high = Count;
         while (low < high)
@@ -157,8 +158,8 @@ internal sealed class RaftLog
         }
     }
 
-    /// <summary>Marks everything up to <paramref name="index"/> applied. The index must be past the applied one and end a batch in memory; anything else
-    /// is a bug.</summary>
+    /// <summary>Marks everything up to <paramref name="index"/> applied. The index must be above the applied index, and must be the end of a batch in
+    /// memory.</summary>
     public void ApplyTo(long index)
     {
         Invariant.Check(index > AppliedIndex && index <= Last.Index, $"cannot apply up to {index}: {AppliedIndex} is applied, and the log ends in {Last}");
@@ -174,9 +175,9 @@ internal sealed class RaftLog
     }
 
     /// <summary>Evicts the oldest applied batches beyond the catch-up window. Only durable batches are evicted, so that followers can still get them.</summary>
-    /// <param name="durableIndex">The last entry that the log on disk has.</param>
-    /// <param name="replicatedIndex">The last entry that no follower needs any more. Entries up to this index may fill only a small part of the window, because
-    /// long-lived memory survives young-generation garbage collections and costs several times its size.</param>
+    /// <param name="durableIndex">The last entry in the log on disk.</param>
+    /// <param name="replicatedIndex">The last entry that no follower needs any more. Entries up to this index may use only a small part of the window.
+    /// Long-lived memory survives young-generation garbage collections, so it costs several times its size.</param>
     public void Evict(long durableIndex, long replicatedIndex = 0)
     {
         long last = Math.Min(AppliedIndex, durableIndex);

@@ -19,10 +19,10 @@ public sealed class Configuration
 
     /// <summary>Creates any configuration.</summary>
     /// <param name="voters">The voters of this configuration.</param>
-    /// <param name="outgoing">The voters before the change, if one is in progress: both those that stay voters and those that leave. Otherwise empty.</param>
+    /// <param name="outgoing">During a change, all voters before the change, whether they stay or leave. Otherwise empty.</param>
     /// <param name="learners">The members that receive the log but do not vote.</param>
-    /// <param name="nextId">The id for the next member. It is raised to the highest id in use plus one if it is lower than that.</param>
-    /// <exception cref="ArgumentException">There is no voter, an id is 0, an id has two descriptions, or a name occurs twice.</exception>
+    /// <param name="nextId">The id for the next member. If necessary, it is raised to the highest id in use plus one.</param>
+    /// <exception cref="ArgumentException">There is no voter, an id is 0, two different members have the same id, or a name occurs twice.</exception>
     public Configuration(IReadOnlyCollection<Member> voters, IReadOnlyCollection<Member> outgoing, IReadOnlyCollection<Member> learners, NodeId nextId)
     {
         Voters = [.. voters.OrderBy(member => member.Id)];
@@ -39,7 +39,7 @@ public sealed class Configuration
     /// <summary>All members, ordered by id: voters, voters that are leaving, and learners.</summary>
     public ImmutableArray<Member> Members { get; }
 
-    /// <summary>The voters, ordered by id; during a change, the voters after it.</summary>
+    /// <summary>The voters, ordered by id; during a change, the new voters.</summary>
     public ImmutableArray<Member> Voters { get; }
 
     /// <summary>The ids of <see cref="Voters"/>, in the same order.</summary>
@@ -54,10 +54,10 @@ public sealed class Configuration
     /// <summary>Members without a vote, in order of their ids.</summary>
     public ImmutableArray<Member> Learners { get; }
 
-    /// <summary>The id of the next member. It never goes back, so no id is reused.</summary>
+    /// <summary>The id of the next member. It never decreases, so no id is reused.</summary>
     public NodeId NextId { get; }
 
-    /// <summary>True while voters change: two majorities are needed.</summary>
+    /// <summary>True during a change of voters, when decisions need two majorities.</summary>
     public bool IsJoint => !OutgoingIds.IsEmpty;
 
     /// <summary>True if <paramref name="id"/> has a vote, even if only until the current change ends.</summary>
@@ -85,17 +85,17 @@ public sealed class Configuration
     internal Configuration WithLearner(Member learner)
         => new(Voters, Outgoing(), [.. Learners, learner with { Id = NextId }], new NodeId(NextId.Value + 1));
 
-    /// <summary>This configuration without that learner.</summary>
+    /// <summary>This configuration without the given learner.</summary>
     internal Configuration WithoutLearner(NodeId id) => new(Voters, Outgoing(), [.. Learners.Where(learner => learner.Id != id)], NextId);
 
-    /// <summary>This configuration with new names and addresses for every member; ids and votes stay.</summary>
+    /// <summary>This configuration with new names and addresses for every member; ids and voting status are unchanged.</summary>
     public Configuration Map(Func<Member, Member> describe)
         => new([.. Voters.Select(describe)], [.. Outgoing().Select(describe)], [.. Learners.Select(describe)], NextId);
 
-    /// <summary>This configuration with a new description of one member.</summary>
+    /// <summary>This configuration with one member updated.</summary>
     internal Configuration With(Member member) => Map(old => old.Id == member.Id ? member : old);
 
-    /// <summary>Starts a change of voters (thesis §4.3, C_old,new): from here on both majorities are needed. Voters that are not in
+    /// <summary>Starts a change of voters (thesis §4.3, C_old,new). From then on, decisions need both majorities. Voters that are not in
     /// <paramref name="voters"/> keep their vote in the old majority until <see cref="Leave"/>.</summary>
     internal Configuration Enter(IReadOnlyCollection<NodeId> voters)
     {
@@ -107,7 +107,8 @@ public sealed class Configuration
             NextId);
     }
 
-    /// <summary>Ends the change (thesis §4.3, C_new): only the new majority is needed, and the old voters that are not in it have left.</summary>
+    /// <summary>Ends the change (thesis §4.3, C_new). From then on, decisions need only the new majority. Old voters that are not among the new voters are
+    /// removed.</summary>
     internal Configuration Leave()
     {
         Invariant.Check(IsJoint, $"a change of {VoterIds.Length} voters cannot end, because none began");
@@ -133,7 +134,7 @@ public sealed class Configuration
             }
         }
 
-        // A leaving member may have passed its name to its replacement.
+        // Leaving members are not checked, because a replacement may have the same name.
         Member[] byName = [.. Voters.Concat(Learners).OrderBy(member => member.Name, StringComparer.Ordinal).ThenBy(member => member.Id)];
         for (int position = 1; position < byName.Length; position++)
         {

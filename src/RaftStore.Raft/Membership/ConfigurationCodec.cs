@@ -4,7 +4,7 @@ using System.Text;
 
 namespace RaftStore.Raft.Membership;
 
-/// <summary>The bytes of a configuration: the same in the log, in snapshot files and on the wire.</summary>
+/// <summary>Encodes a configuration. The format is the same in the log, in snapshot files and on the wire.</summary>
 /// <remarks>
 /// Little-endian:
 /// <code>

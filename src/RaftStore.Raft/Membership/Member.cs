@@ -1,14 +1,14 @@
 namespace RaftStore.Raft.Membership;
 
-/// <summary>A member as the replicated configuration describes it.</summary>
+/// <summary>A member of the replicated configuration.</summary>
 /// <param name="Id">Unique over the life of the cluster.</param>
 /// <param name="Name">Unique in one configuration, except that a learner may have the name of the member it replaces.</param>
 /// <param name="PeerAddress">host:port where peers reach it.</param>
 /// <param name="ClientAddress">URL where clients reach it; empty if not known yet.</param>
 public sealed record Member(NodeId Id, string Name, string PeerAddress, string ClientAddress)
 {
-    /// <summary>A random number that identifies the data directory that claimed this member's id; 0 if none has. A second directory cannot claim the id,
-    /// because it would lack the entries that the first directory acknowledged.</summary>
+    /// <summary>The random id of the data directory that claimed this member's id; 0 if unclaimed. A second directory cannot claim the same member id, because
+    /// it would lack the entries that the first directory acknowledged.</summary>
     public ulong Instance { get; init; }
 
     /// <summary>If true, the leader promotes this learner to a voter once it has caught up. Has no meaning for a voter.</summary>

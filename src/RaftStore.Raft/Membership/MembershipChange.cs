@@ -1,25 +1,25 @@
 namespace RaftStore.Raft.Membership;
 
-/// <summary>A request to change the members. One of the types below.</summary>
+/// <summary>A request to change the members. The subtypes are below.</summary>
 public abstract record MembershipChange;
 
 /// <summary>Adds a member without a vote. It gets an id that was never used.</summary>
-/// <param name="Name">The learner's name. No other member may have it, except the voter that <paramref name="Replaces"/> names.</param>
+/// <param name="Name">The learner's name. It must be unique, but may equal the name of the voter in <paramref name="Replaces"/>.</param>
 /// <param name="PeerAddress">host:port where peers reach it.</param>
 /// <param name="ClientAddress">URL where clients reach it; empty if not known.</param>
-/// <param name="AutoPromote">The leader promotes the learner once it has caught up.</param>
-/// <param name="Replaces">The voter that leaves in the change that promotes this learner, if any.</param>
-/// <param name="Instance">The data directory that claims the learner's id; 0 if none has yet.</param>
+/// <param name="AutoPromote">If true, the leader promotes the learner once it has caught up.</param>
+/// <param name="Replaces">The voter to remove when this learner is promoted, if any.</param>
+/// <param name="Instance">The data directory that claims the learner's id; 0 if the id is unclaimed.</param>
 public sealed record AddLearner(string Name, string PeerAddress, string ClientAddress, bool AutoPromote, NodeId Replaces, ulong Instance) : MembershipChange;
 
-/// <summary>Makes a learner a voter; refused until it has caught up.</summary>
+/// <summary>Promotes a learner to a voter. The request is refused until the learner has caught up.</summary>
 public sealed record PromoteLearner(NodeId Id) : MembershipChange;
 
 /// <summary>Removes a member. Its id is never reused.</summary>
 /// <param name="Force">Removes the member even if too few of the remaining voters are responding to form a quorum.</param>
 public sealed record RemoveMember(NodeId Id, bool Force) : MembershipChange;
 
-/// <summary>Changes a member's name or addresses; null leaves a part as it is.</summary>
+/// <summary>Changes a member's name or addresses; a null argument leaves that field unchanged.</summary>
 /// <param name="Instance">Claims the id for a data directory; refused if another directory has claimed the id.</param>
 public sealed record UpdateMember(NodeId Id, string? PeerAddress, string? ClientAddress, ulong? Instance) : MembershipChange
 {
@@ -33,7 +33,7 @@ public enum MembershipStatus
     /// <summary>Appended to this leader's log; the change is done once it commits.</summary>
     Appended,
 
-    /// <summary>The configuration is already as requested.</summary>
+    /// <summary>The configuration already matches the request.</summary>
     Unchanged,
 
     /// <summary>This node is not the leader, or is transferring leadership.</summary>
@@ -52,7 +52,7 @@ public enum MembershipStatus
     /// <summary>Another member has that name or peer address.</summary>
     NameOrAddressTaken,
 
-    /// <summary>Another data directory has claimed that member's id.</summary>
+    /// <summary>Another data directory has claimed the member's id.</summary>
     ClaimedByAnother,
 
     /// <summary>The member is already a voter.</summary>
@@ -67,7 +67,7 @@ public enum MembershipStatus
     /// <summary>No voter would remain.</summary>
     NoVoterLeft,
 
-    /// <summary>The configuration is full.</summary>
+    /// <summary>The configuration already has the maximum number of members.</summary>
     TooManyMembers,
 }
 

@@ -2,14 +2,14 @@ using RaftStore.Raft.Log;
 
 namespace RaftStore.Raft.Protocol;
 
-/// <summary>Checks whether an honest member could have sent a message. Peers may have bugs: a message that fails here is dropped and counted, so the
-/// code below never computes with numbers that could overflow.</summary>
+/// <summary>Checks whether an honest member could have sent a message. Peers may have bugs, so a message that fails these checks is dropped and counted. As a
+/// result, the core never computes with numbers that could overflow.</summary>
 internal static class MessageChecks
 {
     /// <summary>Terms, indexes and times above this are invalid. Any two valid numbers can be added without overflow.</summary>
     private const long Highest = 1L << 60;
 
-    /// <summary>True if the message is valid in itself, whatever this node's state.</summary>
+    /// <summary>True if the message is well-formed, regardless of this node's state.</summary>
     public static bool IsValid(Message message) => IsTerm(message) && message switch
     {
         PreVoteRequest request => IsEntry(request.LastLog),

@@ -4,7 +4,7 @@ using RaftStore.Raft.Membership;
 
 namespace RaftStore.Raft.Protocol;
 
-/// <summary>A message between members. Each carries its sender's term (thesis §3.3); the frame around it carries the cluster id.</summary>
+/// <summary>A message between members. Each message carries its sender's term (thesis §3.3). The enclosing frame carries the cluster id.</summary>
 /// <param name="From">The sender, whose identity the transport has checked.</param>
 /// <param name="To">The receiver.</param>
 /// <param name="Term">The sender's current term, unless a message type says otherwise.</param>
@@ -15,11 +15,11 @@ public abstract record Message(NodeId From, NodeId To, long Term);
 public sealed record PreVoteRequest(NodeId From, NodeId To, long Term, EntryId LastLog) : Message(From, To, Term);
 
 /// <summary>The response to <see cref="PreVoteRequest"/>.</summary>
-/// <param name="Term">When granted, the term that was asked about; when refused, the voter's current term.</param>
+/// <param name="Term">If granted, the term in the request. If rejected, the voter's current term.</param>
 public sealed record PreVoteResponse(NodeId From, NodeId To, long Term, bool VoteGranted) : Message(From, To, Term);
 
 /// <summary>RequestVote of Figure 2.</summary>
-/// <param name="IsTransfer">The leader asked for this election (thesis §3.10). It is not disruptive, so voters respond even if they are in contact with that
+/// <param name="IsTransfer">True if the leader asked for this election (thesis §3.10). Voters then respond even if they are in contact with that
 /// leader.</param>
 public sealed record VoteRequest(NodeId From, NodeId To, long Term, EntryId LastLog, bool IsTransfer = false) : Message(From, To, Term);
 
@@ -29,29 +29,28 @@ public sealed record VoteResponse(NodeId From, NodeId To, long Term, bool VoteGr
 /// <summary>AppendEntries of Figure 2, for entries and for probing. Heartbeats are a separate message, so that they never queue behind data.</summary>
 /// <param name="PrevLog">The entry just before <paramref name="Batches"/>; it always ends a batch.</param>
 /// <param name="Batches">Contiguous sealed batches; empty when probing.</param>
-/// <param name="LeaderCommit">The leader's commit index. The receiver limits it to what this message verified.</param>
+/// <param name="LeaderCommit">The leader's commit index. The receiver commits only entries that are known to match the leader's log.</param>
 public sealed record AppendEntries(NodeId From, NodeId To, long Term, EntryId PrevLog, ImmutableArray<EntryBatch> Batches, long LeaderCommit)
     : Message(From, To, Term);
 
 /// <summary>The response to <see cref="AppendEntries"/>; a success is sent only once the entries it acknowledges are durable.</summary>
 /// <param name="Success">True if the follower has the entry at <paramref name="PrevLogIndex"/>, and the request's entries are durable.</param>
-/// <param name="PrevLogIndex">Identifies the request: the index of its PrevLog.</param>
-/// <param name="MatchIndex">On success, the last entry in the request, or its PrevLog if it had none. Never more, because the request may be an old one that
-/// arrived late.</param>
+/// <param name="PrevLogIndex">The index of the request's PrevLog, which identifies the request.</param>
+/// <param name="MatchIndex">On success, the last entry in the request, or the request's PrevLog if it had no entries. Never a later entry, because the request
+/// may be an old one that arrived late.</param>
 /// <param name="Hint">On refusal, the follower's last entry that can match the leader's log. No later entry matches. The hint's term lets the leader skip a
 /// whole term per round trip (thesis §3.5, the optimisation that backtracks by terms).</param>
 public sealed record AppendEntriesResponse(NodeId From, NodeId To, long Term, bool Success, long PrevLogIndex, long MatchIndex, EntryId Hint)
     : Message(From, To, Term);
 
-/// <summary>Maintains leadership, spreads the commit index and confirms reads (thesis §6.4).</summary>
-/// <param name="LeaderCommit">min(commit index, the receiver's known match index): a heartbeat itself verifies nothing. If the receiver's log ends before this
-/// index, the receiver has lost entries that it acknowledged, and it stops.</param>
-/// <param name="ReadRound">The confirmation round; 0 for none, and then the heartbeat gets no response.</param>
+/// <summary>Maintains leadership, propagates the commit index and confirms reads (thesis §6.4).</summary>
+/// <param name="LeaderCommit">The lower of the commit index and the receiver's match index, because a heartbeat has no log consistency check. If the receiver's
+/// log ends before this index, the receiver has lost entries that it acknowledged, and it stops.</param>
+/// <param name="ReadRound">The confirmation round; 0 if the heartbeat needs no response.</param>
 /// <param name="EchoedStampMs">The receiver's own monotonic time, from its last heartbeat response, or -1.</param>
 /// <param name="QuorumAgeMs">How long ago the leader last had contact with a quorum, measured when the heartbeat was sent.</param>
-/// <param name="CommitAtEcho">The leader's full commit index. The receiver commits up to this index, as far as its log is known to match. The index also bounds
-/// staleness: once the receiver has applied it, the receiver's state is at most now − <paramref name="EchoedStampMs"/> + <paramref name="QuorumAgeMs"/>
-/// old.</param>
+/// <param name="CommitAtEcho">The leader's full commit index. The receiver commits up to this index, as far as its log is known to match. Once the receiver has
+/// applied this index, its staleness is at most now − <paramref name="EchoedStampMs"/> + <paramref name="QuorumAgeMs"/>.</param>
 public sealed record Heartbeat(NodeId From, NodeId To, long Term, long LeaderCommit, long ReadRound, long EchoedStampMs, long QuorumAgeMs, long CommitAtEcho)
     : Message(From, To, Term)
 {
@@ -61,31 +60,31 @@ public sealed record Heartbeat(NodeId From, NodeId To, long Term, long LeaderCom
 }
 
 /// <summary>The response to <see cref="Heartbeat"/>.</summary>
-/// <param name="ReadRound">The round of the heartbeat it answers.</param>
-/// <param name="StampMs">The sender's monotonic time when it responded; the leader only echoes it.</param>
-/// <param name="AppliedIndex">The sender's applied index. The leader reports it, and uses it to see that a snapshot has brought the follower far
-/// enough. No commit depends on it.</param>
+/// <param name="ReadRound">The round of the acknowledged heartbeat.</param>
+/// <param name="StampMs">The sender's monotonic time when it responded; the leader only echoes this value.</param>
+/// <param name="AppliedIndex">The sender's applied index. The leader reports it in its status, and uses it to detect that the follower no longer needs a
+/// snapshot. It does not affect commits.</param>
 public sealed record HeartbeatResponse(NodeId From, NodeId To, long Term, long ReadRound, long StampMs, long AppliedIndex) : Message(From, To, Term)
 {
     /// <summary>Whether the sender has log space and memory left.</summary>
     public Capacity Capacity { get; init; } = Capacity.Enough;
 
-    /// <summary>False if the sender's state is known to be corrupt, so that it would refuse to lead.</summary>
+    /// <summary>False if the sender refuses to lead because its state is known to be corrupt.</summary>
     public bool MayLead { get; init; } = true;
 }
 
-/// <summary>The leader asks a follower that has its whole log to campaign at once (thesis §3.10).</summary>
+/// <summary>Asks a follower to campaign at once (thesis §3.10). The leader normally sends it once the follower has the whole log.</summary>
 public sealed record TimeoutNow(NodeId From, NodeId To, long Term) : Message(From, To, Term);
 
 /// <summary>A follower asks the leader for a read index (thesis §6.4). One request serves any number of waiting reads.</summary>
 public sealed record ReadIndexRequest(NodeId From, NodeId To, long Term, ReadId Id) : Message(From, To, Term);
 
 /// <summary>The response to <see cref="ReadIndexRequest"/>.</summary>
-/// <param name="Index">The index to wait for, or -1 if the node that was asked does not lead.</param>
+/// <param name="Index">The index to wait for, or -1 if the sender is not the leader.</param>
 public sealed record ReadIndexResponse(NodeId From, NodeId To, long Term, ReadId Id, long Index) : Message(From, To, Term);
 
 /// <summary>Describes a snapshot.</summary>
-/// <param name="LastIncluded">The last entry it includes, which always ends a batch.</param>
+/// <param name="LastIncluded">The snapshot's last entry, which is always the end of a batch.</param>
 /// <param name="ClusterTimeMs">The cluster time of that entry's batch.</param>
 /// <param name="Configuration">The configuration as of that entry.</param>
 /// <param name="LengthBytes">The length of the snapshot file.</param>
@@ -99,10 +98,11 @@ public sealed record InstallSnapshot(NodeId From, NodeId To, long Term, Snapshot
     public bool IsLast => OffsetBytes + Data.Length == Snapshot.LengthBytes;
 }
 
-/// <summary>The response to <see cref="InstallSnapshot"/>. If it reports the whole file's length, the snapshot is installed or was not needed, unless
-/// <see cref="IsChecking"/>.</summary>
+/// <summary>The response to <see cref="InstallSnapshot"/>. If it reports the whole file's length and <see cref="IsChecking"/> is false, the snapshot was
+/// installed or was not needed.</summary>
 /// <param name="LastIncluded">The snapshot that this response is about.</param>
-/// <param name="NextOffsetBytes">How much of the file the receiver has without a gap. The sender continues there, even after a lost connection.</param>
+/// <param name="NextOffsetBytes">How many contiguous bytes of the file the receiver has. The sender continues at this offset, even after a lost
+/// connection.</param>
 public sealed record InstallSnapshotResponse(NodeId From, NodeId To, long Term, EntryId LastIncluded, long NextOffsetBytes)
     : Message(From, To, Term)
 {

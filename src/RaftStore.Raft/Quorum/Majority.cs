@@ -11,8 +11,8 @@ internal static class Majority
         return (voters / 2) + 1;
     }
 
-    /// <summary>The highest value that a majority has reached, if each voter has reached all values up to its own (Figure 2: "a majority of
-    /// matchIndex[i] ≥ N"). Reorders <paramref name="values"/>.</summary>
+    /// <summary>The highest N such that a majority of the values is at least N (Figure 2: "a majority of matchIndex[i] ≥ N"). Reorders
+    /// <paramref name="values"/>.</summary>
     public static long Reached(Span<long> values)
     {
         // Clusters are small, so an insertion sort beats anything more general.

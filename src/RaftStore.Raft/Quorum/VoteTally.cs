@@ -10,13 +10,13 @@ internal sealed class VoteTally(Configuration configuration)
     private readonly bool[] _responded = new bool[configuration.AllVoterIds.Length];
     private readonly bool[] _granted = new bool[configuration.AllVoterIds.Length];
 
-    /// <summary>True once a majority has granted its vote, and also a majority of the outgoing voters if there are any.</summary>
+    /// <summary>True once a majority has granted its vote. A joint configuration also needs a majority of the outgoing voters.</summary>
     public bool IsWon => IsMajority(configuration.VoterIds) && (!configuration.IsJoint || IsMajority(configuration.OutgoingIds));
 
     /// <summary>True if the voter has responded.</summary>
     public bool HasResponded(NodeId voter) => _responded[PositionOf(voter)];
 
-    /// <summary>Records a response. Only voters count; if a voter responds more than once, a grant wins.</summary>
+    /// <summary>Records a response. Only voters count; if a voter responds more than once, a grant overrides a rejection.</summary>
     public void OnResponse(NodeId from, bool granted)
     {
         if (PositionOf(from) is >= 0 and int position)

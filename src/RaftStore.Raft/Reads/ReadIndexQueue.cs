@@ -2,12 +2,12 @@ namespace RaftStore.Raft.Reads;
 
 /// <summary>A read whose leadership check has succeeded.</summary>
 /// <param name="From">The node that asked: a follower, or the leader itself.</param>
-/// <param name="Index">The commit index when its round began.</param>
+/// <param name="Index">The commit index when the read's round began.</param>
 internal readonly record struct CheckedRead(NodeId From, ReadId Id, long Index);
 
-/// <summary>The reads that wait until this leader has shown that it still leads (thesis §6.4). A read joins the first confirmation round that starts after it
-/// arrived, never a running round: a newer leader may have taken over after that round's responses but before the read began. A majority of responses to a
-/// round, or to a later one, confirms all its reads.</summary>
+/// <summary>The reads that are waiting for this leader to confirm its leadership (thesis §6.4). A read joins the first round that starts after the read
+/// arrived. It never joins a running round, because a newer leader may have been elected since that round's responses were sent. A read is confirmed once a
+/// majority responds to its round or to a later round.</summary>
 internal sealed class ReadIndexQueue(int maxReads)
 {
     private readonly List<CheckedRead> _waiting = [];
@@ -35,7 +35,7 @@ internal sealed class ReadIndexQueue(int maxReads)
         return true;
     }
 
-    /// <summary>Removes the first read that waits for a round and matches the predicate.</summary>
+    /// <summary>Removes the first read that matches the predicate and has not joined a round yet.</summary>
     public bool TryTakeWaiting(Predicate<CheckedRead> match, out CheckedRead read)
     {
         int position = _waiting.FindIndex(match);
@@ -48,8 +48,8 @@ internal sealed class ReadIndexQueue(int maxReads)
         return position >= 0;
     }
 
-    /// <summary>Starts the next round for the waiting reads, which take <paramref name="readIndex"/>, the current commit index. If the index is null, the reads
-    /// keep waiting: no entry of this term is committed yet, so the commit index may lack entries that an earlier leader showed to readers.</summary>
+    /// <summary>Starts the next round and gives the waiting reads <paramref name="readIndex"/>, the current commit index. The index is null until an entry of
+    /// this term is committed. The reads then keep waiting, because the commit index may not yet cover entries that an earlier leader served.</summary>
     public void StartRound(long? readIndex)
     {
         Round++;
@@ -66,7 +66,7 @@ internal sealed class ReadIndexQueue(int maxReads)
         _waiting.Clear();
     }
 
-    /// <summary>Removes one read that a majority's responses to <paramref name="round"/> confirm.</summary>
+    /// <summary>Removes one confirmed read, given that a majority has responded to <paramref name="round"/>.</summary>
     public bool TryTakeConfirmed(long round, out CheckedRead read)
     {
         if (_inRound.TryPeek(out (long Round, CheckedRead Read) first) && first.Round <= round)

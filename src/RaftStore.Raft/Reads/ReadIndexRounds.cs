@@ -4,11 +4,11 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Reads;
 
-/// <summary>The leader's heartbeat rounds. A round that a quorum acknowledges proves that this node still led when the round began. This proof confirms reads
+/// <summary>The leader's heartbeat rounds. If a quorum acknowledges a round, this node was still the leader when the round began. This proof confirms reads
 /// (thesis §6.4), and gives the time of the last contact with a quorum.</summary>
 internal sealed class ReadIndexRounds
 {
-    /// <summary>How many rounds' start times are kept. A response to an older round is too old to be useful.</summary>
+    /// <summary>The number of rounds whose start times are kept. A response to an older round is too old to be useful.</summary>
     private const int RememberedRounds = 64;
 
     private readonly CoreState _state;
@@ -38,9 +38,9 @@ internal sealed class ReadIndexRounds
     /// <summary>Adds a read; false if too many are waiting.</summary>
     public bool TryAdd(NodeId from, ReadId id) => _reads.TryAdd(from, id);
 
-    /// <summary>Confirms a follower's read without a round, if that follower and this leader are a quorum, as any two of three voters are.</summary>
-    /// <remarks>The follower asked after it had received the read, and still followed this leader then. A newer leader would have needed the vote of the
-    /// follower or of this leader, so no write that was acknowledged before the read is missing here.</remarks>
+    /// <summary>Confirms a follower's read without a round, if the follower and this leader form a quorum, as in a cluster of three voters.</summary>
+    /// <remarks>The follower still followed this leader after the read began. A newer leader would have needed a vote from the follower or from this leader. So
+    /// this leader has every write that was acknowledged before the read.</remarks>
     public void ConfirmFollowerReads(bool hasCommittedInTerm)
     {
         while (hasCommittedInTerm && _reads.TryTakeWaiting(_isConfirmedByRequest, out CheckedRead read))
@@ -49,7 +49,7 @@ internal sealed class ReadIndexRounds
         }
     }
 
-    /// <summary>Starts a round and sends its heartbeats when they are due, whether or not a read waits.</summary>
+    /// <summary>Starts a round when heartbeats are due, whether or not a read is waiting.</summary>
     public void Broadcast(bool hasCommittedInTerm)
     {
         _reads.StartRound(hasCommittedInTerm ? _state.CommitIndex : null);
@@ -89,7 +89,8 @@ internal sealed class ReadIndexRounds
 
         if (response.ReadRound >= follower.AcknowledgedRound)
         {
-            // Take the reported values even if lower: after a restart, a node's clock may start from zero, and its disk may lack entries it had applied.
+            // Accept the reported values even if they are lower. After a restart, a node's clock may start from zero, and its disk may lack entries it had
+            // applied.
             follower.StampMs = response.StampMs;
             follower.AppliedIndex = response.AppliedIndex;
             follower.Inflight.ArrivedTo(response.AppliedIndex);
@@ -109,7 +110,7 @@ internal sealed class ReadIndexRounds
         return true;
     }
 
-    /// <summary>Releases each read once a majority has responded to the read's round or to a later round. The leader counts itself, without waiting for its
+    /// <summary>Releases each read once a majority has responded to the read's round or to a later round. The leader counts itself without waiting for its
     /// disk, because it knows its own term.</summary>
     public void ReleaseConfirmed()
     {
@@ -142,16 +143,16 @@ internal sealed class ReadIndexRounds
         }
     }
 
-    /// <summary>The latest time at which a quorum is known to have followed this leader, in monotonic milliseconds; -1 if there is none yet. This is the time
-    /// when a round started, not when its responses arrived, which may be much later.</summary>
+    /// <summary>The latest time at which a quorum is known to have followed this leader, in monotonic milliseconds; -1 if there is none yet. This is the start
+    /// time of a round. The round's responses may arrive much later.</summary>
     public long QuorumContactMs() => _replicator.ReachedByMajority(_state.NowMs, static follower => follower.ProvenContactMs);
 
     private long ConfirmedRound() => _replicator.ReachedByMajority(_reads.Round, static follower => follower.AcknowledgedRound);
 
     private void SendHeartbeat(Progress follower, bool hasCommittedInTerm)
     {
-        // Before an entry of this term is committed, the commit index may lack entries that an earlier leader acknowledged. Such a commit index cannot bound a
-        // follower's staleness, so no timestamp is echoed.
+        // Before an entry of this term is committed, the commit index may not cover entries that an earlier leader acknowledged. Such a commit index cannot
+        // bound a follower's staleness, so no timestamp is echoed.
         long contactMs = QuorumContactMs();
         bool isBound = hasCommittedInTerm && contactMs >= 0;
         follower.SentCommitIndex = _state.CommitIndex;

@@ -3,7 +3,7 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Reads;
 
-/// <summary>Reads that a follower has asked its leader to confirm and that are still unanswered.</summary>
+/// <summary>A follower's ReadIndex requests that are waiting for the leader's response.</summary>
 internal sealed class RemoteReads(CoreState state)
 {
     private readonly List<PendingRead> _pending = [];
@@ -24,7 +24,7 @@ internal sealed class RemoteReads(CoreState state)
         state.Output.Send(new ReadIndexRequest(state.Id, leader, state.Term, id));
     }
 
-    /// <summary>Handles the leader's response. If that read is not waiting here, nothing changes.</summary>
+    /// <summary>Handles the leader's response. A response for an unknown read is ignored.</summary>
     public void OnResponse(ReadIndexResponse response)
     {
         int position = _pending.FindIndex(pending => pending.Id == response.Id);
@@ -44,8 +44,8 @@ internal sealed class RemoteReads(CoreState state)
         }
     }
 
-    /// <summary>Fails reads that have waited for half the minimum election timeout: the request or the response was lost, and the caller retries with a new id.
-    /// A working leader responds within one round trip.</summary>
+    /// <summary>Fails reads that have waited for half the minimum election timeout. The request or the response is assumed lost, and the caller retries with a
+    /// new id. A working leader responds within one round trip.</summary>
     public void FailOverdue()
     {
         int overdue = 0;

@@ -1,7 +1,8 @@
 namespace RaftStore.Raft.Replication;
 
-/// <summary>The AppendEntries messages that one follower has not acknowledged, oldest first: at most <see cref="RaftOptions.MaxInflightBytes"/> bytes, except
-/// for a single larger batch, and at most <see cref="RaftOptions.MaxInflightMessages"/> messages that may still be in transit.</summary>
+/// <summary>The AppendEntries messages that one follower has not acknowledged, oldest first. The window holds at most
+/// <see cref="RaftOptions.MaxInflightBytes"/> bytes, except for a single larger batch. At most <see cref="RaftOptions.MaxInflightMessages"/> messages may be in
+/// transit.</summary>
 /// <remarks>A follower whose disk hangs acknowledges nothing, but it still applies committed entries and reports its applied index. The follower gets new
 /// entries until the byte limit is reached.</remarks>
 internal sealed class InflightWindow(RaftOptions options)
@@ -29,7 +30,7 @@ internal sealed class InflightWindow(RaftOptions options)
         Bytes += bytes;
     }
 
-    /// <summary>Records that the follower has everything up to <paramref name="index"/>, but perhaps not on its disk.</summary>
+    /// <summary>Records that the follower has received all entries up to <paramref name="index"/>, which may not be durable yet.</summary>
     public void ArrivedTo(long index)
     {
         while (_inTransit.TryPeek(out long first) && first <= index)

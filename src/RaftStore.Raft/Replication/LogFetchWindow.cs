@@ -2,8 +2,8 @@ using RaftStore.Raft.Log;
 
 namespace RaftStore.Raft.Replication;
 
-/// <summary>The entries read ahead from the log on disk for a follower that needs entries that are no longer in memory. The window holds at most twice
-/// <see cref="RaftOptions.LogFetchBytes"/>, except for a single larger batch.</summary>
+/// <summary>Entries prefetched from the log on disk for one lagging follower. The window holds at most twice <see cref="RaftOptions.LogFetchBytes"/>, except
+/// for a single larger batch.</summary>
 internal sealed class LogFetchWindow(RaftOptions options)
 {
     private RaftLog? _entries;
@@ -12,10 +12,11 @@ internal sealed class LogFetchWindow(RaftOptions options)
     /// <summary>Bytes held.</summary>
     public long Bytes => _entries?.UnappliedBytes ?? 0;
 
-    /// <summary>True if it is time to read more, so that the next entries are ready when the held entries have been sent.</summary>
+    /// <summary>True if more entries should be prefetched, so that they are ready when the buffered entries have been sent.</summary>
     public bool IsLow => Bytes < options.LogFetchBytes;
 
-    /// <summary>The fetched entries, starting with the batch at <paramref name="index"/>; null if it is not held. Earlier entries are released.</summary>
+    /// <summary>The fetched entries, starting with the batch at <paramref name="index"/>; null if that batch is not buffered. Earlier entries are
+    /// released.</summary>
     public RaftLog? From(long index)
     {
         if (_entries is not { } entries || index <= entries.Base.Index || index > entries.Last.Index)
@@ -66,7 +67,7 @@ internal sealed class LogFetchWindow(RaftOptions options)
         return true;
     }
 
-    /// <summary>Forgets the held entries and the outstanding request.</summary>
+    /// <summary>Discards the buffered entries and the outstanding request.</summary>
     public void Clear()
     {
         _entries = null;

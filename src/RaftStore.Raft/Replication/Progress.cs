@@ -1,18 +1,18 @@
 namespace RaftStore.Raft.Replication;
 
-/// <summary>What a leader knows about one follower, and how it sends to it.</summary>
+/// <summary>The leader's replication state for one follower.</summary>
 /// <remarks> Invariants: <see cref="MatchIndex"/> &lt; <see cref="NextIndex"/> ≤ last + 1, and <see cref="NextIndex"/> begins a batch. <see cref="MatchIndex"/>
-/// never falls.
+/// never decreases.
 /// <list type="bullet">
 /// <item>Probe → Replicate: the follower accepted a probe, so its log matches up to there.</item>
 /// <item>Replicate → Probe: the follower refused a request, or the connection broke.</item>
 /// <item>Probe or Replicate → Snapshot: the follower needs entries that the log on disk no longer holds.</item>
-/// <item>Snapshot → Probe: the transfer ended, or the follower reports that it has applied enough.</item> </list> An open connection loses nothing, however
-/// slow it is. So the leader never resends entries just because a follower is silent. It first asks how far the follower has got, and the response shows what
-/// was lost. </remarks>
+/// <item>Snapshot → Probe: the transfer ended, or the follower reports that it has applied the purged entries.</item> </list> An open connection loses nothing,
+/// however slow it is. So the leader never resends entries just because a follower is silent. It first sends an empty AppendEntries, and the response shows
+/// what was lost. </remarks>
 internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
 {
-    // The outstanding probe: its last entry (its PrevLog if it is empty), and the size of its entries in bytes. Null until the probe is sent.
+    // The outstanding probe: its last entry (or PrevLog, for an empty probe) and its size in bytes. Null until the probe is sent.
     private (EntryId Last, long Bytes)? _probe;
 
     // When the wait for a response began, and how long to wait before sending an empty AppendEntries.
@@ -32,10 +32,11 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// <summary>nextIndex of Figure 2: where the next message begins. In Replicate it runs ahead of the acknowledged entries.</summary>
     public long NextIndex { get; private set; } = nextIndex;
 
-    /// <summary>The highest term that the matching entry can have, while the leader searches its log on disk for the point where the logs match.</summary>
+    /// <summary>An upper bound on the term of the last matching entry. It is used while the leader searches its log on disk for that entry.</summary>
     public long MaxTerm => State == ProgressState.Probe ? _maxTerm : long.MaxValue;
 
-    /// <summary>The last entry sent to the follower, or the PrevLog of a message without entries. An empty AppendEntries asks about this point.</summary>
+    /// <summary>The last entry sent to the follower, or the PrevLog of a message without entries. An empty AppendEntries uses this entry as its
+    /// PrevLog.</summary>
     public EntryId Frontier { get; private set; }
 
     /// <summary>The entries read from the log on disk for the follower.</summary>
@@ -47,13 +48,13 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// <summary>When the follower last sent a message in this term, in monotonic milliseconds; -1 if never.</summary>
     public long LastContactMs { get; set; } = -1;
 
-    /// <summary>When the newest round that the follower acknowledged began; -1 for none. The follower followed this leader at least until then.</summary>
+    /// <summary>The start time of the follower's newest acknowledged round; -1 for none. The follower followed this leader at least until then.</summary>
     public long ProvenContactMs { get; set; } = -1;
 
     /// <summary>The newest ReadIndex round that the follower acknowledged; 0 for none.</summary>
     public long AcknowledgedRound { get; set; }
 
-    /// <summary>The follower's own clock in its last heartbeat response; -1 before the first.</summary>
+    /// <summary>The timestamp in the follower's last heartbeat response; -1 before the first response.</summary>
     public long StampMs { get; set; } = -1;
 
     /// <summary>The newest commit index sent to the follower. A heartbeat repeats it if that message is lost.</summary>
@@ -136,8 +137,8 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         }
     }
 
-    /// <summary>In Probe: the follower has applied everything up to <paramref name="entry"/>, so its log matches there, even if the entries are not durable
-    /// yet.</summary>
+    /// <summary>In Probe: records that the follower has applied <paramref name="entry"/>. The logs match up to that entry, even if it is not durable on the
+    /// follower yet.</summary>
     /// <param name="unacknowledged">The bytes that the follower has not acknowledged, as far as this leader knows. They count towards the window again.
     /// Otherwise the leader would send another window of entries after each lost connection, and all of them would wait for the follower's disk.</param>
     public void HasApplied(EntryId entry, long unacknowledged)
@@ -155,7 +156,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         NextIndex = Math.Max(NextIndex, index + 1);
     }
 
-    /// <summary>True if the leader has not handled this refusal yet; false if the refusal is stale. <paramref name="prevLogIndex"/> identifies the refused
+    /// <summary>True if the leader has not handled this rejection yet; false if the rejection is stale. <paramref name="prevLogIndex"/> identifies the rejected
     /// request.</summary>
     public bool IsRefusalNew(long prevLogIndex) => State switch
     {
@@ -174,7 +175,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         Inflight.Clear();
     }
 
-    /// <summary>Starts probing after a search of the log on disk for the last entry whose index and term are at most those of the given entry.</summary>
+    /// <summary>Starts probing after the last entry whose index and term do not exceed the given bound. That entry is looked up in the log on disk.</summary>
     public void BecomeProbeNotAfter(EntryId highest)
     {
         BecomeProbe(highest.Index + 1);
@@ -201,7 +202,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         }
     }
 
-    /// <summary>True if the follower was removed, and either it has applied its removal or two maximum election timeouts have passed since.</summary>
+    /// <summary>True if the follower was removed, and either it has applied its removal or two maximum election timeouts have passed.</summary>
     public bool CanBeDropped(long nowMs) => _leftAtIndex >= 0 && (AppliedIndex >= _leftAtIndex || nowMs - _leftMs > 2L * options.MaxElectionTimeoutMs);
 
     /// <summary>True if a response is so late that the leader should send an empty AppendEntries.</summary>
@@ -220,7 +221,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
 
     private static long MinResponseTimeoutMs(RaftOptions options) => 2L * options.HeartbeatIntervalMs;
 
-    // The probed point matches. The entries that the probe carried are still in flight.
+    // The probe's PrevLog matches. The entries that the probe carried are still in flight.
     private void ProbeAccepted(long matchIndex)
     {
         State = ProgressState.Replicate;

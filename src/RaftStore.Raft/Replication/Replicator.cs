@@ -7,14 +7,14 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Replication;
 
-/// <summary>Brings the followers' logs up to the leader's: it decides what to send to each one next, and learns from their responses (Figure 2, rules for
-/// leaders; thesis §3.5).</summary>
+/// <summary>Replicates the leader's log. It decides what to send to each follower next, and handles the responses (Figure 2, rules for leaders; thesis
+/// §3.5).</summary>
 internal sealed class Replicator
 {
     private readonly CoreState _state;
     private Progress[] _followers = [];
 
-    // The active voters, and those before the current change; null stands for this node itself.
+    // The current voters and the outgoing voters. Null stands for this node.
     private Progress?[] _voters = [];
     private Progress?[] _outgoing = [];
     private long[] _values = [];
@@ -26,14 +26,13 @@ internal sealed class Replicator
         Reconfigure();
     }
 
-    /// <summary>All nodes that receive entries, except this one, ordered by id: voters, learners, and members that have just left, until they learn of their
-    /// removal.</summary>
+    /// <summary>All other voters and learners, ordered by id. Removed members are included until they learn of their removal.</summary>
     public ReadOnlySpan<Progress> Followers => _followers;
 
-    /// <summary>The follower with that id.</summary>
+    /// <summary>The follower with the given id.</summary>
     public Progress this[NodeId id] => Find(id) ?? throw new RaftInvariantException($"no follower {id}");
 
-    /// <summary>The follower with that id, or null.</summary>
+    /// <summary>The follower with the given id, or null.</summary>
     public Progress? Find(NodeId id)
     {
         foreach (Progress follower in _followers)
@@ -92,10 +91,12 @@ internal sealed class Replicator
         }
     }
 
-    /// <summary>The highest index that is durable on a majority, including this node's own disk if it votes; while voters change, on both majorities.</summary>
+    /// <summary>The highest index that is durable on a majority, or on both majorities of a joint configuration. This node counts only if it is a
+    /// voter.</summary>
     public long DurableOnMajority() => ReachedByMajority(_state.Durability.DurableIndex, static follower => follower.MatchIndex);
 
-    /// <summary>The highest value that a majority of the voters has reached, and a majority of the outgoing voters too if there are any.</summary>
+    /// <summary>The highest value that a majority of the voters has reached. In a joint configuration, a majority of the outgoing voters must have reached it
+    /// too.</summary>
     /// <param name="own">This node's value; it counts if the node votes.</param>
     /// <param name="value">Gives a follower's value.</param>
     public long ReachedByMajority(long own, Func<Progress, long> value)
@@ -104,8 +105,8 @@ internal sealed class Replicator
         return _outgoing.Length == 0 ? reached : Math.Min(reached, Reached(_outgoing, own, value));
     }
 
-    /// <summary>True if the logs of a majority can take more entries. Once any member's log is full, a follower counts only if it has responded lately and has
-    /// nearly all entries, because the entries it lacks will use up the space that it reports.</summary>
+    /// <summary>True if the logs of a majority can take more entries. Once any member's log is full, a follower counts only if it has responded recently and is
+    /// nearly caught up. A lagging follower will need its reported space for the missing entries.</summary>
     public bool HasCapacityOnMajority()
     {
         bool isAnyFull = !_state.Capacity.InLog;
@@ -132,8 +133,8 @@ internal sealed class Replicator
         }
     }
 
-    /// <summary>Tells the followers that the last entry of the log is committed. A busy leader, which has uncommitted entries, sends nothing here: the
-    /// followers learn the commit index from the next AppendEntries or from a later announcement.</summary>
+    /// <summary>Tells the followers that the last entry of the log is committed. Sends nothing while there are uncommitted entries. The followers then learn
+    /// the commit index from the next AppendEntries or from a later announcement.</summary>
     public void AnnounceCommit()
     {
         if (_state.CommitIndex < _state.Log.Last.Index)
@@ -202,7 +203,7 @@ internal sealed class Replicator
         }
     }
 
-    /// <summary>Called when the connection to a follower broke or is new: entries in flight are lost. A snapshot transfer resumes by itself.</summary>
+    /// <summary>Called when the connection to a follower is lost or reestablished. Entries in flight are lost. A snapshot transfer resumes by itself.</summary>
     public void Reconnected(Progress follower)
     {
         if (follower.State != ProgressState.Snapshot)
@@ -234,7 +235,7 @@ internal sealed class Replicator
         }
     }
 
-    /// <summary>Called when entries requested from the log on disk have arrived, or turn out to be no longer on disk.</summary>
+    /// <summary>Handles the result of a read from the log on disk: either the requested entries, or a report that they are unavailable.</summary>
     public void LogFetched(LogFetchResponse fetched)
     {
         if (Find(fetched.Request.Follower) is not { } follower || !follower.Fetched.TryTake(fetched))
@@ -308,8 +309,8 @@ internal sealed class Replicator
         return Majority.Reached(_values.AsSpan(0, voters.Length));
     }
 
-    // The follower named its last entry that can match. The leader moves to its own last entry whose index and term do not exceed the hint's. Each round skips
-    // a whole term of one of the logs (thesis §3.5).
+    // The hint is the follower's last entry that can match. The leader backs up to its own last entry whose index and term do not exceed the hint. Each round
+    // skips a whole term of one of the logs (thesis §3.5).
     private void BackUp(Progress follower, AppendEntriesResponse refusal)
         => ProbeNotAfter(follower, new EntryId(Math.Min(refusal.Hint.Index, refusal.PrevLogIndex - 1), refusal.Hint.Term));
 
@@ -327,8 +328,8 @@ internal sealed class Replicator
         follower.BecomeProbe(Math.Max(agreed?.Index ?? 0, follower.MatchIndex) + 1);
     }
 
-    // The empty request follows all entries sent so far. A success acknowledges those entries, and a refusal makes the leader resend the lost ones. On a slow
-    // link, where everything is still in flight, the request costs a hundred bytes and nothing is sent twice.
+    // The empty request follows all entries sent so far. A success acknowledges those entries, and a rejection makes the leader resend any lost entries. On a
+    // slow link, where everything is still in flight, the request costs a hundred bytes and nothing is sent twice.
     private void SendEmptyAppend(Progress follower)
     {
         _state.Output.Send(new AppendEntries(_state.Id, follower.Id, _state.Term, follower.Frontier, [], _state.CommitIndex));

@@ -4,8 +4,7 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Roles;
 
-/// <summary>The common part of pre-votes and elections: ask every other voter, ask again those that do not respond, and stop when a majority has granted or the
-/// time is up.</summary>
+/// <summary>The logic shared by pre-votes and elections. It sends a request to every other voter, and retries until it has a majority or times out.</summary>
 internal sealed class Campaign
 {
     private readonly CoreState _state;
@@ -22,7 +21,7 @@ internal sealed class Campaign
 
     public VoteTally Tally { get; }
 
-    /// <summary>Asks every voter that has not responded.</summary>
+    /// <summary>Sends the request to every voter that has not responded.</summary>
     public void Request()
     {
         _nextRequestMs = _state.NowMs + _state.Options.HeartbeatIntervalMs;
@@ -35,7 +34,7 @@ internal sealed class Campaign
         }
     }
 
-    /// <summary>Asks the voters that have not responded again, so that one lost message does not cost a whole election (thesis §3.3).</summary>
+    /// <summary>Resends the request to voters that have not responded, so that one lost message does not cost a whole election (thesis §3.3).</summary>
     public void RetryWhenDue()
     {
         if (_state.NowMs >= _nextRequestMs)

@@ -5,7 +5,7 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Roles;
 
-/// <summary>Follows the leader of its term, or waits for one (Figure 2, rules for followers, and AppendEntries, receiver).</summary>
+/// <summary>Follows the leader of its term, or waits for a leader (Figure 2, rules for followers, and AppendEntries, receiver).</summary>
 internal sealed class Follower(CoreState state) : Role(state)
 {
     private readonly RemoteReads _reads = new(state);
@@ -18,8 +18,7 @@ internal sealed class Follower(CoreState state) : Role(state)
     // The highest commit index that this leader has reported. It may be ahead of the entries that have arrived.
     private long _leaderCommit;
 
-    // The PrevLogIndex of a request that still needs a success response; -1 for none. One response covers all earlier requests, so a series of requests costs
-    // one message.
+    // The PrevLogIndex of a request that still needs a success response; -1 for none. One response also acknowledges all earlier requests.
     private long _ackPrevLogIndex = -1;
     private long _ackMatchIndex;
 
@@ -40,7 +39,7 @@ internal sealed class Follower(CoreState state) : Role(state)
         if (!_leader.IsNone && _leader != leader)
         {
             // A term has one leader, so one of the two senders is an impostor. If only the new sender is a known member, follow the new sender. But do not
-            // switch if the impostor has already sent entries: by index and term, they look like the real leader's entries.
+            // switch if the impostor has already sent entries, because their index and term cannot be told apart from the real leader's.
             if (State.Knows(_leader) || !State.Knows(leader) || State.Log.Last.Term == State.Term)
             {
                 return false;
@@ -95,7 +94,7 @@ internal sealed class Follower(CoreState state) : Role(state)
 
     public override void ReadIndex(ReadId id) => _reads.Request(id, _leader);
 
-    /// <summary>Called when a snapshot has replaced the log. Its entries are committed, so the leader has them too.</summary>
+    /// <summary>Called when a snapshot has replaced the log. The snapshot's entries are committed, so the leader has them too.</summary>
     public void Installed(SnapshotMetadata snapshot, bool wasReset)
     {
         _matchIndex = Math.Max(_matchIndex, snapshot.LastIncluded.Index);
@@ -146,8 +145,8 @@ internal sealed class Follower(CoreState state) : Role(state)
         RaftLog log = State.Log;
         EntryId prev = append.PrevLog;
 
-        // Entries before the base are applied here, so they are committed and the same in the leader's log. So a PrevLog before the base matches, even though
-        // that entry is no longer in memory (Figure 2, step 2, where a log begins at index 1).
+        // Entries before the base are applied here, so they are committed and match the leader's log. Therefore a PrevLog before the base matches, even though
+        // that entry is no longer in memory (Figure 2, step 2 assumes that the log begins at index 1).
         if (prev.Index >= log.Base.Index && !log.HoldsBoundary(prev))
         {
             EntryId hint = log.LastBoundary(prev.Index - 1, prev.Term) ?? EntryId.Zero;
@@ -169,15 +168,15 @@ internal sealed class Follower(CoreState state) : Role(state)
         LearnCommit(append.LeaderCommit);
     }
 
-    /// <summary>Adopts the leader's commit index, as far as this log is known to match. The local disk does not matter, so a node whose disk hangs still serves
-    /// reads.</summary>
+    /// <summary>Adopts the leader's commit index, as far as this log is known to match. The entries need not be durable here, so a node whose disk hangs still
+    /// serves reads.</summary>
     public void LearnCommit(long leaderCommit)
     {
         _leaderCommit = Math.Max(_leaderCommit, leaderCommit);
         State.CommitTo(Math.Min(_leaderCommit, _matchIndex));
     }
 
-    // Steps 3 and 4 of AppendEntries: remove conflicting entries, and only those, then append the missing ones.
+    // Steps 3 and 4 of AppendEntries: remove only the conflicting entries, then append the missing entries.
     private bool TryMerge(AppendEntries append)
     {
         if (append.Batches.IsDefaultOrEmpty)

@@ -30,7 +30,7 @@ internal sealed class Leader : Role
         _electedMs = state.NowMs;
         state.StepDownReason = StepDownReason.NewerTerm;
 
-        // The voters that elected this leader count as in contact at the time of the election.
+        // The election itself counts as contact with the followers.
         _contactMs = follower => Math.Max(follower.LastContactMs, _electedMs);
         _nextHeartbeatMs = state.NowMs;
         _clusterTimeAtElectionMs = state.Log.LastClusterTimeMs;
@@ -56,7 +56,7 @@ internal sealed class Leader : Role
 
     public override NodeId LeaderId => State.Id;
 
-    /// <summary>True while this leader is in contact with a quorum. Like its followers, it then ignores other nodes' campaigns (thesis §4.2.3).</summary>
+    /// <summary>True while this leader is in contact with a quorum. The leader then ignores other nodes' campaigns (thesis §4.2.3).</summary>
     public override bool IsInContactWithLeader => HasQuorumContact();
 
     public override int ReadsWaiting => _rounds.ReadsWaiting;
@@ -70,7 +70,7 @@ internal sealed class Leader : Role
     /// <summary>True if, at the last tick, enough voters had log space for a proposal to commit.</summary>
     public bool HasCapacityOnMajority { get; private set; } = true;
 
-    /// <summary>True once the no-op of its term is applied.</summary>
+    /// <summary>True once the no-op of this leader's term is applied.</summary>
     public bool IsEstablished => State.Log.AppliedIndex >= _noOpIndex;
 
     // An entry of this term is committed, so the commit index now covers everything that earlier leaders acknowledged (thesis §6.4).
@@ -204,7 +204,7 @@ internal sealed class Leader : Role
             return new ProposeResult(ProposeStatus.NotLeader, 0, 0);
         }
 
-        // The unapplied bytes drop to 0 whenever everything is applied, so even a single proposal above the limit is accepted eventually.
+        // The limit is ignored when everything is applied, so even a proposal that exceeds the limit is accepted eventually.
         if (State.Log.UnappliedBytes > 0 && State.Log.UnappliedBytes + lengthBytes > State.Options.MaxUnappliedBytes)
         {
             return new ProposeResult(ProposeStatus.Overloaded, 0, 0);
@@ -270,8 +270,8 @@ internal sealed class Leader : Role
         }
     }
 
-    /// <summary>How long ago a quorum was known to follow this leader, in milliseconds: its applied state is at most that old. -1 if unknown, because no quorum
-    /// has responded yet or a committed entry is not applied here.</summary>
+    /// <summary>Milliseconds since a quorum last confirmed this leader, which bounds the staleness of the applied state. Returns -1 if no quorum has responded
+    /// yet, or if a committed entry is not applied here.</summary>
     public long QuorumAgeMs(long nowMs)
     {
         if (FreshAsOfMs() is not (>= 0 and long asOfMs))
@@ -319,7 +319,7 @@ internal sealed class Leader : Role
         }
     }
 
-    // A busy leader may apply later than its followers. Then its state lacks entries that can already be read elsewhere.
+    // A busy leader may apply later than its followers. The leader's state then lacks entries that can already be read elsewhere.
     private long FreshAsOfMs() => IsEstablished && State.Log.AppliedIndex >= State.CommitIndex ? _rounds.QuorumContactMs() : -1;
 
     private bool HasQuorumContact() => State.NowMs - _replicator.ReachedByMajority(State.NowMs, _contactMs) < State.Options.MinElectionTimeoutMs;
@@ -338,8 +338,8 @@ internal sealed class Leader : Role
         return new Follower(State);
     }
 
-    // A leader that is not a voter steps down once it has committed its own removal (thesis §4.2.2) or, if it is a learner, the first entry of its term. The
-    // leader does not count itself in the quorum for that commit. The voter with the longest log takes over without waiting for a timeout.
+    // A removed leader steps down once its removal is committed (thesis §4.2.2). A learner steps down once the first entry of its term is committed. The leader
+    // does not count itself in the quorum for that commit. The voter with the longest log takes over without waiting for a timeout.
     private Role StepDownIfNotVoter()
     {
         if (State.IsVoter || !HasCommittedInTerm || State.ConfigurationIndex > State.CommitIndex)

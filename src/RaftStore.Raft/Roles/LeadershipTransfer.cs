@@ -4,11 +4,11 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Roles;
 
-/// <summary>Transfers leadership (thesis §3.10): the leader takes no new proposals, sends the target the rest of the log, and asks it to campaign at once. If
-/// no other leader appears within a minimum election timeout, the transfer is aborted.</summary>
+/// <summary>Transfers leadership (thesis §3.10): the leader stops accepting proposals, sends the target the rest of the log, and asks the target to campaign at
+/// once. If no other leader appears within a minimum election timeout, the transfer is aborted.</summary>
 internal sealed class LeadershipTransfer(CoreState state, Replicator replicator)
 {
-    /// <summary>The pause between two transfers for lack of capacity, in maximum election timeouts. Proposals are refused during a transfer.</summary>
+    /// <summary>The delay between two transfers caused by a lack of capacity, in maximum election timeouts. Proposals are refused during a transfer.</summary>
     private const int SearchPauseTimeouts = 5;
 
     private long _nextSearchMs = long.MaxValue;
@@ -72,12 +72,13 @@ internal sealed class LeadershipTransfer(CoreState state, Replicator replicator)
         }
     }
 
-    /// <summary>Starts a transfer if this leader lacks capacity and a voter has some. Otherwise it keeps leading: reads and deletes need a leader.</summary>
+    /// <summary>Starts a transfer if this leader lacks capacity and another voter has capacity. Otherwise this node stays leader, because reads and deletes
+    /// need a leader.</summary>
     public void TransferIfShortOfCapacity()
     {
         if (state.Capacity.IsEnough || _nextSearchMs == long.MaxValue)
         {
-            // Members with the same data run out of capacity together. Wait two heartbeat intervals, so that each has reported its capacity.
+            // Members with the same data run out of capacity together. Wait two heartbeat intervals, until every member has reported its capacity.
             _nextSearchMs = state.Capacity.IsEnough ? long.MaxValue : state.NowMs + (2L * state.Options.HeartbeatIntervalMs);
         }
         else if (state.NowMs >= _nextSearchMs && Best() is { Capacity.IsEnough: true, MayLead: true } successor)
@@ -88,8 +89,8 @@ internal sealed class LeadershipTransfer(CoreState state, Replicator replicator)
         }
     }
 
-    /// <summary>Asks the best voter to campaign at once, even if it lacks entries, because this leader is stepping down now. An election decides, so no
-    /// committed entry can be lost.</summary>
+    /// <summary>Asks the best voter to campaign at once, because this leader is stepping down. The voter may lack entries, but it must still win an election,
+    /// so no committed entry can be lost.</summary>
     public void SendTimeoutNowToBest()
     {
         if (Best() is { } successor)
@@ -116,7 +117,7 @@ internal sealed class LeadershipTransfer(CoreState state, Replicator replicator)
 
     private static int Rank(Progress follower) => !follower.MayLead ? 0 : follower.Capacity.IsEnough ? 2 : 1;
 
-    // True if a transfer to this follower would be quick: the entries it lacks are in flight, and it responded within the last minimum election timeout.
+    // True if a transfer to this follower would be quick: its missing entries are in flight, and it responded within the last minimum election timeout.
     private bool IsReadyForTransfer(Progress follower) => follower.State == ProgressState.Replicate && follower.LastContactMs >= 0
         && state.NowMs - follower.LastContactMs < state.Options.MinElectionTimeoutMs;
 }

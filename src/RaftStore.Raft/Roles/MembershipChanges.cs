@@ -14,9 +14,9 @@ internal sealed class MembershipChanges(CoreState state, Replicator replicator)
     /// <summary>True if no change is in progress: the active configuration is committed and not joint.</summary>
     private bool IsSettled => !Current.IsJoint && state.ConfigurationIndex <= state.CommitIndex;
 
-    /// <summary>The configuration that a requested change leads to.</summary>
+    /// <summary>Computes the configuration that results from a requested change.</summary>
     /// <param name="hasCommittedInTerm">Whether an entry of the leader's term is committed.</param>
-    /// <returns>The configuration to append, or the reason for refusal, and the member concerned.</returns>
+    /// <returns>The status, the configuration to append if the change is accepted, and the affected member.</returns>
     public (MembershipStatus Status, Configuration? Next, NodeId Member) Decide(MembershipChange change, bool hasCommittedInTerm)
     {
         if (!hasCommittedInTerm)
@@ -39,8 +39,7 @@ internal sealed class MembershipChanges(CoreState state, Replicator replicator)
         };
     }
 
-    /// <summary>The configuration to append without a request: the end of a committed joint configuration, or a learner's promotion. Null if there is
-    /// none.</summary>
+    /// <summary>The next automatic change, which either ends a committed joint configuration or promotes a learner. Null if there is none.</summary>
     public Configuration? NextAutomaticChange(bool hasCommittedInTerm)
     {
         if (!hasCommittedInTerm || state.ConfigurationIndex > state.CommitIndex)
@@ -189,7 +188,7 @@ internal sealed class MembershipChanges(CoreState state, Replicator replicator)
     private static bool IsTaken(Member member, string name, string peerAddress) => member.Name == name
         || (peerAddress.Length > 0 && member.PeerAddress == peerAddress);
 
-    // True if a majority of these voters respond. Otherwise the change itself might commit, but nothing after it.
+    // True if a majority of these voters respond. Otherwise the change itself might commit, but no later entry could.
     private bool CanCommit(NodeId[] voters) => voters.Count(IsResponsive) >= Majority.Of(voters.Length);
 
     private bool IsResponsive(NodeId voter) => voter == state.Id

@@ -3,8 +3,8 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Roles;
 
-/// <summary>Asks the voters whether this node could win an election, before any term is raised (thesis §9.6). So a node that was cut off, or that hears
-/// everyone except the leader, does not disturb the others.</summary>
+/// <summary>Asks the voters whether this node could win an election, before any term is raised (thesis §9.6). As a result, a node that is partitioned from the
+/// leader does not disrupt the cluster.</summary>
 internal sealed class PreCandidate : Role
 {
     private readonly Campaign _campaign;
@@ -40,8 +40,8 @@ internal sealed class PreCandidate : Role
         switch (message)
         {
             case PreVoteResponse { VoteGranted: true } response:
-                // A refusal is not final: the voter may have heard its leader a moment ago and never hear it again. So only grants are recorded, and the other
-                // voters are asked again at the next heartbeat interval.
+                // A rejected PreVote is retried, because the voter's leader may have failed since its last heartbeat. So only grants are recorded, and the
+                // other voters are asked again after the heartbeat interval.
                 _campaign.Tally.OnResponse(response.From, granted: true);
                 return _campaign.Tally.IsWon ? new Candidate(State) : this;
             case ReadIndexRequest request:

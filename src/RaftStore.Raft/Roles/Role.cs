@@ -5,7 +5,7 @@ using RaftStore.Raft.State;
 namespace RaftStore.Raft.Roles;
 
 /// <summary>One role of Figure 3.3. An instance lives as long as the node plays that role in one term, and holds the state that only this role needs. Each
-/// input method returns the node's role from then on: the same instance or a new role.</summary>
+/// input method returns the node's next role, which may be the same instance.</summary>
 /// <remarks>Terms are handled before a role sees a message, so every message here is of the current term.</remarks>
 internal abstract class Role(CoreState state)
 {
@@ -17,7 +17,7 @@ internal abstract class Role(CoreState state)
     /// <summary>The leader of this term, if known.</summary>
     public virtual NodeId LeaderId => NodeId.None;
 
-    /// <summary>True if a working leader was heard from within the minimum election timeout. Then another node's campaign can only be disruptive (thesis
+    /// <summary>True if a working leader sent a message within the minimum election timeout. In that case, a campaign would only be disruptive (thesis
     /// §4.2.3).</summary>
     public virtual bool IsInContactWithLeader => false;
 
@@ -42,8 +42,7 @@ internal abstract class Role(CoreState state)
     /// <summary>Called when the disk has completed a request.</summary>
     public virtual Role Persisted() => this;
 
-    /// <summary>Adds the work that many inputs share to the next <see cref="Ready"/>: entries for followers, acknowledgements, confirmations of
-    /// reads.</summary>
+    /// <summary>Adds batched work to the next <see cref="Ready"/>: entries for followers, acknowledgements and read confirmations.</summary>
     public virtual void PrepareReady()
     {
     }
@@ -66,7 +65,7 @@ internal abstract class Role(CoreState state)
 
     public virtual TransferStatus TransferLeadership(NodeId target) => TransferStatus.NotLeader;
 
-    /// <summary>True if that node's response is still expected although it is no longer a member.</summary>
+    /// <summary>True if responses are still expected from the given node, even though it is no longer a member.</summary>
     public virtual bool ExpectsResponsesFrom(NodeId node) => false;
 
     /// <summary>Called when the transfer of a snapshot to a peer has ended, successfully or not.</summary>
@@ -74,12 +73,12 @@ internal abstract class Role(CoreState state)
     {
     }
 
-    /// <summary>The election timeout has passed: asks for pre-votes, or campaigns at once if there is nobody to ask.</summary>
+    /// <summary>Called on an election timeout. Starts a pre-vote, or campaigns at once if this node is the only voter.</summary>
     protected Role StartCampaign()
     {
         if (State.IsDiskStuck || !State.MayCampaign)
         {
-            // The node may not campaign, or its disk is stuck and could not persist its vote. A new term would be useless.
+            // The node is not allowed to campaign, or its disk is stuck and could not persist its vote. A new term would be useless.
             State.Election.Reset();
             return this;
         }

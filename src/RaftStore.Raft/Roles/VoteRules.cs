@@ -3,10 +3,10 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Roles;
 
-/// <summary>Decides how a node votes. The rules are the same in every role; only whether the node is in contact with a leader depends on the role.</summary>
+/// <summary>Decides how a node votes. The rules are the same in every role. The role only decides whether the node is in contact with a leader.</summary>
 internal static class VoteRules
 {
-    /// <summary>Responds to a pre-vote (thesis §9.6). Nothing on this node changes: not its term, not its vote, and above all not the time when it last heard a
+    /// <summary>Responds to a pre-vote (thesis §9.6). It changes no state. In particular, it does not update the time of the last contact with a
     /// leader.</summary>
     /// <param name="mayGrant">False if the real vote would be refused too, because there is a leader or the candidate's term would not be accepted.</param>
     public static void Respond(PreVoteRequest request, CoreState state, bool mayGrant)
@@ -28,7 +28,7 @@ internal static class VoteRules
             state.Vote(request.From);
         }
 
-        // If the vote was granted just now, it is not on disk yet, and the response waits until it is.
+        // A newly granted vote is not durable yet, so the response is held until the vote is on disk.
         state.Output.Send(new VoteResponse(state.Id, request.From, state.Term, granted));
         return granted;
     }

@@ -52,15 +52,15 @@ internal sealed class CoreState
     /// <summary>True if this node has a vote in the active configuration.</summary>
     public bool IsVoter => Configuration.IsVoter(Id);
 
-    /// <summary>True if this node may campaign: it is a voter, or it may hold the only log that can win an election. A non-voter does not count itself, and
-    /// transfers leadership as soon as it can.</summary>
+    /// <summary>True if this node may campaign: it is a voter, or it might be the only node that can win an election. A non-voter does not count its own vote,
+    /// and transfers leadership as soon as it can.</summary>
     public bool MayCampaign => MayLead && (IsVoter || IsLeaving || IsLastResort);
 
-    // This node is a voter in the last committed configuration, and the configuration that removes it is not committed (thesis §4.2.2 and its Figure 4.6).
+    // This node's removal is not committed yet, so it is still a voter in the last committed configuration (thesis §4.2.2 and its Figure 4.6).
     private bool IsLeaving => ConfigurationIndex > CommitIndex && ConfigurationAt(CommitIndex).IsVoter(Id);
 
-    // A learner campaigns as a last resort, because its log may be newer than the voters' logs. A voter whose log has the learner's uncommitted promotion needs
-    // the learner's vote, but the learner does not vote for an older log. After so long without a leader, the voters evidently cannot elect one.
+    // A learner campaigns as a last resort, because its log may be newer than the voters' logs. A voter that has the learner's uncommitted promotion needs the
+    // learner's vote, but the learner does not vote for an older log. A long time without a leader shows that the voters cannot win an election.
     private bool IsLastResort => IsLongWithoutLeader && ConfigurationIndex > 0 && Configuration.IsLearner(Id);
 
     public HardState HardState { get; private set; }
@@ -84,7 +84,8 @@ internal sealed class CoreState
     /// <summary>The monotonic time of the last tick, in milliseconds.</summary>
     public long NowMs { get; set; }
 
-    /// <summary>When this node last heard its leader, or last led with a quorum, in monotonic milliseconds. Initially the node's start time.</summary>
+    /// <summary>When this node last received a message from its leader, or last led with a quorum, in monotonic milliseconds. Initially the node's start
+    /// time.</summary>
     public long LeaderSeenMs { get; set; }
 
     /// <summary>True if there has been no leader for twice the longest election timeout: an ordinary election would have succeeded by now.</summary>
@@ -93,7 +94,7 @@ internal sealed class CoreState
     /// <summary>False while this node may neither campaign nor lead.</summary>
     public bool MayLead { get; set; } = true;
 
-    /// <summary>Why this node last stopped leading. While it leads: the reason to report if another node takes over now.</summary>
+    /// <summary>Why this node last stopped leading. While the node leads, this is the reason to report if another node takes over.</summary>
     public StepDownReason StepDownReason { get; set; }
 
     /// <summary>Whether this node has log space and memory left.</summary>
@@ -161,30 +162,29 @@ internal sealed class CoreState
         }
     }
 
-    /// <summary>True if <paramref name="id"/> is a member in any configuration that this node knows, active or not, unless it <see cref="IsRemoved"/>.
-    /// </summary>
+    /// <summary>True if <paramref name="id"/> is a member of any known configuration, active or not, and <see cref="IsRemoved"/> is false.</summary>
     public bool Knows(NodeId id) => _configurations.Knows(id) && !IsRemoved(id);
 
-    /// <summary>True if the entry that removed that member is committed. A majority has that entry, so the member can win no further election.</summary>
+    /// <summary>True if the member's removal is committed. A majority has the removal entry, so the member can no longer win an election.</summary>
     public bool IsRemoved(NodeId id) => ConfigurationAt(CommitIndex).WasRemoved(id);
 
     /// <summary>The configuration that is active after the given index. The index must not be below the applied index.</summary>
     public Configuration ConfigurationAt(long index) => _configurations.At(index);
 
-    /// <summary>The batch after that entry, if it may be applied. Otherwise null.</summary>
-    /// <remarks>A committed entry need not be durable here: a majority has it on disk, so it can never be truncated, even if this node's own disk loses it in a
-    /// crash. But the node still acknowledges only entries that its own disk has.</remarks>
+    /// <summary>The batch after the given entry, if it may be applied. Otherwise null.</summary>
+    /// <remarks>A committed entry can be applied before it is durable here. A majority has the entry on disk, so it survives even if this node crashes. But
+    /// this node still acknowledges only entries that are on its own disk.</remarks>
     public EntryBatch? NextToApply(long afterIndex) => afterIndex < CommitIndex && !IsApplyPaused ? Log[Log.PositionOf(afterIndex + 1)] : null;
 
-    /// <summary>Records that the disk has finished that request and all before it.</summary>
+    /// <summary>Records that the disk has finished the given request and all earlier requests.</summary>
     public void Persisted(PersistToken token)
     {
         Durability.Persisted(token, NowMs);
         Log.Evict(Durability.DurableIndex);
     }
 
-    /// <summary>Records that everything up to <paramref name="index"/>, the end of a batch, is applied, or is in a state that replaced the applied
-    /// one.</summary>
+    /// <summary>Records that all entries up to <paramref name="index"/> are applied, or covered by a snapshot that replaced the state. The index must be the
+    /// end of a batch.</summary>
     /// <param name="replicatedIndex">The last entry that no follower needs from this node; 0 if that is not known.</param>
     public void ApplyTo(long index, long replicatedIndex = 0)
     {
@@ -209,7 +209,7 @@ internal sealed class CoreState
     }
 
     /// <summary>Replaces everything up to a snapshot's last entry with the snapshot.</summary>
-    /// <returns>True if the log did not hold that entry and was discarded; false if its suffix stays.</returns>
+    /// <returns>True if the whole log was discarded, because it lacked the snapshot's last entry. False if the later entries are kept.</returns>
     public bool Install(SnapshotMetadata snapshot)
     {
         EntryId last = snapshot.LastIncluded;

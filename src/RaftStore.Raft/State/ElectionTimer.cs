@@ -3,7 +3,7 @@ namespace RaftStore.Raft.State;
 /// <summary>Decides when a node without a leader campaigns. Each timeout is chosen at random, so that split votes do not repeat (thesis §3.4).</summary>
 internal sealed class ElectionTimer(RaftOptions options, CoreState state)
 {
-    /// <summary>How many times in a row a node without capacity lets the others campaign first. If no node has capacity, one must still lead.</summary>
+    /// <summary>How many times in a row a node without capacity lets the others campaign first. The cluster needs a leader even if all are full.</summary>
     private const int MaxYields = 2;
 
     private readonly Prng _prng = new(options.Seed);
@@ -34,7 +34,7 @@ internal sealed class ElectionTimer(RaftOptions options, CoreState state)
         return true;
     }
 
-    /// <summary>Ends the timeout at once: a cluster of one has nobody to wait for.</summary>
+    /// <summary>Expires the timer at once. A single-node cluster does not need to wait.</summary>
     public void MakeDue() => _deadlineMs = state.NowMs;
 
     private void Wait() => _deadlineMs = state.NowMs + _prng.NextBetween(options.MinElectionTimeoutMs, options.MaxElectionTimeoutMs);

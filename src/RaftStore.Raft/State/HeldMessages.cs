@@ -2,7 +2,7 @@ using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Raft.State;
 
-/// <summary>Holds <see cref="Ready.MessagesAfterPersist"/> until the disk has finished the writes that they wait for. Not thread-safe.</summary>
+/// <summary>Holds <see cref="Ready.MessagesAfterPersist"/> until their writes are durable. Not thread-safe.</summary>
 /// <param name="send">Sends a message.</param>
 public sealed class HeldMessages(Action<Message> send)
 {
@@ -16,7 +16,7 @@ public sealed class HeldMessages(Action<Message> send)
     /// <summary>The number of messages waiting for the disk.</summary>
     public int Count => _held.Count;
 
-    /// <summary>Sends the message once its write is durable, or now if it already is.</summary>
+    /// <summary>Sends the message once its write is durable, or at once if the write is already durable.</summary>
     public void Add(HeldMessage held)
     {
         if (held.After.Value <= _durable.Value)
@@ -33,8 +33,8 @@ public sealed class HeldMessages(Action<Message> send)
         }
     }
 
-    /// <summary>Sends the messages that waited for this write or an earlier one. Call it once the write is durable. Responses from a term that has since ended
-    /// are dropped: the entries they acknowledge may have been replaced, and a vote may never have been written.</summary>
+    /// <summary>Sends the messages that waited for this write or an earlier one. Call this once the write is durable. Responses from earlier terms are dropped,
+    /// because the acknowledged entries may have been replaced, and a vote may never have been written.</summary>
     public void Persisted(PersistToken token, long currentTerm)
     {
         if (token.Value <= _durable.Value)

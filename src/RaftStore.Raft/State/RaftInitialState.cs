@@ -6,8 +6,8 @@ namespace RaftStore.Raft.State;
 /// <summary>The state a node starts from, as read from its disk.</summary>
 public sealed class RaftInitialState
 {
-    /// <summary>The members as of <see cref="Base"/>: from the snapshot, from bootstrap, or as told to a node when it joined. Configurations in
-    /// <see cref="Batches"/> replace them.</summary>
+    /// <summary>The configuration as of <see cref="Base"/>. It comes from the snapshot, from bootstrap, or from the response to a join request. Any
+    /// configuration in <see cref="Batches"/> overrides it.</summary>
     public required Configuration Configuration { get; init; }
 
     /// <summary>Term and vote.</summary>

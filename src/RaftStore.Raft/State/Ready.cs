@@ -3,18 +3,17 @@ using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Raft.State;
 
-/// <summary>One piece of work for the log writer. Requests are executed in the order they were given, and the parts of each in the order listed here. The hard
-/// state is durable before any entry of its term.</summary>
+/// <summary>One piece of work for the log writer. Requests are executed in order. The parts of a request are executed in the order listed here. A term is made
+/// durable before any entry of that term.</summary>
 public sealed class PersistRequest
 {
-    /// <summary>Passed to <see cref="Core.RaftNode.Persisted"/> once everything below is durable.</summary>
+    /// <summary>Passed to <see cref="Core.RaftNode.Persisted"/> once the whole request is durable.</summary>
     public required PersistToken Token { get; init; }
 
     /// <summary>The term and vote to make durable, or null if they have not changed.</summary>
     public HardState? HardState { get; init; }
 
-    /// <summary>Set if a snapshot was installed and this log does not hold its last entry: everything is discarded, and the log continues after this
-    /// entry.</summary>
+    /// <summary>The last entry of an installed snapshot, if the log lacks that entry. The whole log is discarded and restarts after this entry.</summary>
     public EntryId? ResetTo { get; init; }
 
     /// <summary>Entries from this index onwards conflict with the leader's. Remove them before appending <see cref="Batches"/>.</summary>
@@ -23,8 +22,7 @@ public sealed class PersistRequest
     /// <summary>Consecutive sealed batches to append.</summary>
     public IReadOnlyList<EntryBatch> Batches { get; init; } = [];
 
-    /// <summary>The commit index when the request was made. It is a hint that lets a restarted node serve stale reads at once; losing it does no
-    /// harm.</summary>
+    /// <summary>The commit index when the request was made. This hint lets a restarted node serve stale reads at once. Losing the hint does no harm.</summary>
     public long CommitIndex { get; init; }
 }
 
@@ -34,7 +32,7 @@ public readonly record struct ConfirmedRead(ReadId Id, long Index);
 /// <summary>A read whose index could not be confirmed.</summary>
 public readonly record struct FailedRead(ReadId Id);
 
-/// <summary>A message that waits for the disk, and the request that must finish before it is sent.</summary>
+/// <summary>A message that must not be sent until the given persist request is durable.</summary>
 public readonly record struct HeldMessage(PersistToken After, Message Message);
 
 /// <summary>One batch of work, with its parts in the order they must be done. The node reuses this object, so it is valid only until the next
@@ -61,10 +59,10 @@ public sealed class Ready
     /// <see cref="Core.RaftNode.LogFetched"/>.</summary>
     public List<LogFetchRequest> LogFetchRequests { get; } = [];
 
-    /// <summary>Followers that need an entry which the log on disk no longer has either. Send them a snapshot.</summary>
+    /// <summary>Followers that need entries that were purged from the log on disk. Send them a snapshot.</summary>
     public List<NodeId> SnapshotsWanted { get; } = [];
 
-    /// <summary>Snapshot chunks whose term and index were checked, for the code that assembles the file.</summary>
+    /// <summary>Received snapshot chunks whose term and index are valid. The caller assembles them into a file.</summary>
     public List<InstallSnapshot> SnapshotChunks { get; } = [];
 
     /// <summary>True if there is nothing to do.</summary>

@@ -3,8 +3,8 @@ using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Raft.State;
 
-/// <summary>Builds the next <see cref="Ready"/>. It alone decides which list a message goes to, by one rule: no message leaves before its sender's term
-/// and vote are durable (Figure 2: "updated on stable storage before responding to RPCs").</summary>
+/// <summary>Builds the next <see cref="Ready"/>. Only this class decides which list a message goes to. The rule is that no message is sent before its sender's
+/// term and vote are durable (Figure 2: "updated on stable storage before responding to RPCs").</summary>
 internal sealed class ReadyBuilder(DurabilityTracker durability, long lastIndex)
 {
     private List<EntryBatch> _batches = [];
@@ -12,7 +12,7 @@ internal sealed class ReadyBuilder(DurabilityTracker durability, long lastIndex)
     private EntryId? _resetTo;
     private long? _truncateFrom;
 
-    // The last index that the log on disk will have once every request so far is done.
+    // The last index of the log on disk, once all pending requests are done.
     private long _requestedIndex = lastIndex;
 
     // Two instances alternate, so that inputs can arrive while the caller is still working on the previous Ready.
@@ -27,7 +27,8 @@ internal sealed class ReadyBuilder(DurabilityTracker durability, long lastIndex)
     /// <summary>True if the newest term and vote are durable.</summary>
     public bool IsHardStateDurable => _hardState is null && durability.IsHardStateDurable;
 
-    /// <summary>Sends a message as soon as its sender's term and vote are durable, which is nearly always at once. It never waits just for entries.</summary>
+    /// <summary>Sends a message as soon as its sender's term and vote are durable, which is nearly always at once. The message does not wait for entries to
+    /// become durable.</summary>
     public void Send(Message message)
     {
         if (IsHardStateDurable)
@@ -54,7 +55,7 @@ internal sealed class ReadyBuilder(DurabilityTracker durability, long lastIndex)
     /// <summary>Records that a batch was appended to the log.</summary>
     public void Persist(EntryBatch batch) => _batches.Add(batch);
 
-    /// <summary>Records that the log was truncated from the batch that begins at <paramref name="index"/>.</summary>
+    /// <summary>Records that the log was truncated from <paramref name="index"/>, which is the start of a batch.</summary>
     public void Truncate(long index)
     {
         int keep = _batches.Count;
@@ -71,7 +72,7 @@ internal sealed class ReadyBuilder(DurabilityTracker durability, long lastIndex)
         }
     }
 
-    /// <summary>Records that a snapshot that ends in <paramref name="entry"/> replaced the log.</summary>
+    /// <summary>Records that a snapshot replaced the log. The snapshot ends at <paramref name="entry"/>.</summary>
     public void Reset(EntryId entry)
     {
         _batches.Clear();

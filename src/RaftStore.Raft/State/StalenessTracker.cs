@@ -1,12 +1,12 @@
 namespace RaftStore.Raft.State;
 
-/// <summary>Bounds how old this node's applied state is. Each heartbeat echoes a timestamp from this node's own clock. What the leader had committed when it
-/// sent the heartbeat is at least as new as that timestamp, minus the age of the leader's last contact with a quorum. Clocks of two machines are never
+/// <summary>Bounds how old this node's applied state is. Each heartbeat echoes a timestamp from this node's own clock. Subtracting the age of the leader's last
+/// quorum contact from that timestamp gives a time T. The heartbeat's commit index covers every write acknowledged before T. Clocks of two machines are never
 /// compared.</summary>
 internal sealed class StalenessTracker(long startMs)
 {
-    // The staleness bound whose commit index this node must apply next, and the newest bound. If we kept only the newest, every heartbeat would raise the
-    // index, and a node that applies slowly would never reach it.
+    // Two bounds are pending: the next one to take effect, and the newest. If we kept only the newest, every heartbeat would raise the index, and a node that
+    // applies slowly would never reach that index.
     private Bound? _next;
     private Bound? _newest;
 
@@ -18,14 +18,14 @@ internal sealed class StalenessTracker(long startMs)
     {
         if (asOfMs < startMs)
         {
-            // The timestamp is from before this node restarted; its clock may have been different.
+            // The timestamp predates this node's restart, so it may come from a different clock.
             return;
         }
 
         var bound = new Bound(asOfMs, commitIndex);
         if (_next is not { } next || commitIndex <= next.CommitIndex)
         {
-            // No bound is pending, or the new bound needs no higher commit index than the pending one. So the new bound replaces it.
+            // No bound is pending, or the new bound needs no higher commit index than the pending bound. Use the new bound.
             (_next, _newest) = (bound, null);
         }
         else

@@ -12,13 +12,13 @@ internal sealed class ClientConnections
     /// <summary>How long a connection may be idle.</summary>
     public static readonly TimeSpan KeepAliveTimeout = TimeSpan.FromMinutes(2);
 
-    /// <summary>The memory that an open HTTP/2 stream takes. The streams of one connection may take a 64th of the node's memory.</summary>
+    /// <summary>The memory that an open HTTP/2 stream uses. The streams of one connection may use up to 1/64 of the node's memory.</summary>
     private const int StreamBytes = 8 << 10;
 
-    /// <summary>The memory that a connection with an unfinished request takes. All connections together may take an eighth of the node's memory.</summary>
+    /// <summary>The memory used by a connection with an unfinished request. All connections together may use up to 1/8 of the node's memory.</summary>
     private const int ConnectionBytes = 24 << 10;
 
-    /// <summary>The most connections to <c>--metrics-listen</c>. They use the file descriptors that are kept in reserve.</summary>
+    /// <summary>The maximum number of connections to <c>--metrics-listen</c>. These connections use reserved file descriptors.</summary>
     private const int MaxMetricsConnections = 32;
 
     private readonly NodeService _node;
@@ -46,7 +46,7 @@ internal sealed class ClientConnections
     /// <summary>Counts the connections to <c>--listen</c>.</summary>
     public ConnectionLimiter Limiter { get; }
 
-    /// <summary>The most requests at once on an HTTP/2 connection. A client shares one connection between all its requests.</summary>
+    /// <summary>The maximum number of concurrent requests on an HTTP/2 connection. A client sends all its requests over one connection.</summary>
     public int MaxStreams { get; }
 
     /// <summary>True if a request came to <c>--metrics-listen</c>.</summary>

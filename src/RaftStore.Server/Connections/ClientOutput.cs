@@ -9,8 +9,8 @@ using RaftStore.Services.Limits;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Writes a connection's responses. If the server's buffer is full and it must wait for the client, the connection takes a permit of the
-/// <see cref="SlowClientLimiter"/>; if none is free, the connection is closed. Belongs to one connection.</summary>
+/// <summary>Writes the responses of one connection. When the buffer is full and the server must wait for the client, the connection takes a permit from the
+/// <see cref="SlowClientLimiter"/>. If no permit is free, the connection is closed.</summary>
 internal sealed class ClientOutput : PipeWriter, IDuplexPipe, IEvictable
 {
     private readonly ConnectionContext _connection;
@@ -42,10 +42,10 @@ internal sealed class ClientOutput : PipeWriter, IDuplexPipe, IEvictable
     /// <summary>Counts the connection's bytes; null if they are not limited.</summary>
     public ClientMeter? Meter => _meter;
 
-    /// <summary>All bytes that were sent on the connection.</summary>
+    /// <summary>The total number of bytes sent on the connection.</summary>
     public long SentBytes { get; private set; }
 
-    /// <summary>Whether a permit would be free if the server had to wait for this client.</summary>
+    /// <summary>True if the <see cref="SlowClientLimiter"/> has a free permit for this client.</summary>
     public bool HasCapacity => _slowClients.HasCapacity(Client);
 
     /// <inheritdoc/>
@@ -55,7 +55,7 @@ internal sealed class ClientOutput : PipeWriter, IDuplexPipe, IEvictable
     public override long UnflushedBytes => _transport.Output.UnflushedBytes;
 
     /// <summary>Inserts a new instance between a new connection and Kestrel.</summary>
-    /// <returns>The connection's permit, to dispose of when it ends; null if its client has too many connections.</returns>
+    /// <returns>The connection's permit, or null if the client has too many connections. Dispose of the permit when the connection ends.</returns>
     public static IDisposable? Attach(ConnectionContext connection, SlowClientLimiter slowClients, ClientLimits limits, RecentClients recent)
     {
         ClientId client = ClientId.OfAddress((connection.RemoteEndPoint as IPEndPoint)?.Address);

@@ -5,15 +5,15 @@ using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Lets the kernel close a connection whose client stops reading. Kestrel's minimum rate is not enough: it counts from the start of the connection, so
-/// a client whose kernel buffers took two megabytes at once may then stop reading for half an hour.</summary>
+/// <summary>Makes the kernel close a connection whose client stops reading. Kestrel's minimum data rate is not enough, because it is averaged from the start of
+/// the connection. A client that buffers two megabytes at once could then stop reading for half an hour.</summary>
 internal static class ClientSockets
 {
-    /// <summary>How long a client may read nothing while data waits for it. The server sees progress only when the client frees its receive buffer. At a steady
+    /// <summary>How long a client may stop reading while data is pending. The server sees progress only when the client frees its receive buffer. At a steady
     /// 10 kB/s that happens every 13.2 s over loopback (measured), and more often over a network, where packets are smaller.</summary>
     public static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(20);
 
-    /// <summary>The timeout while many responses are unread. A client that reads a steady 30 kB/s frees its receive buffer in time.</summary>
+    /// <summary>The stall timeout while there are many slow connections. A client that reads a steady 30 kB/s stays within this timeout.</summary>
     public static readonly TimeSpan ShortStallTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>How much unsent data the kernel may buffer. Without a limit it buffers 4 MiB per connection. With a larger limit, the server sees a slow
@@ -25,7 +25,7 @@ internal static class ClientSockets
     private const int TcpUserTimeout = 18;
     private const int TcpNotSentLowWater = 25;
 
-    /// <summary>Makes the socket that accepts clients.</summary>
+    /// <summary>Creates the listening socket for clients.</summary>
     public static Socket Listen(EndPoint endpoint)
     {
         Socket socket = SocketTransportOptions.CreateDefaultBoundListenSocket(endpoint);

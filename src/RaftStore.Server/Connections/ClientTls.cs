@@ -10,10 +10,10 @@ using RaftStore.Cluster.Tls;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>TLS for clients. Each connection gets the newest certificate, and ends if the CA of the client's certificate is removed.</summary>
+/// <summary>TLS for clients. Each new connection uses the newest certificate. A connection is closed if the client certificate's CA is removed.</summary>
 internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings settings)
 {
-    /// <summary>HTTP/1.1 can announce the end of a connection only in a response. A connection that is idle for this long is closed without notice.</summary>
+    /// <summary>How long a distrusted connection may be idle before it is closed without notice. HTTP/1.1 can announce a close only in a response.</summary>
     private const int IdleMs = 1000;
 
     /// <summary>True if the CA of the client's certificate was removed, so the connection should close after this request.</summary>
@@ -90,6 +90,6 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
         }
     }
 
-    /// <summary>The feature of a connection whose client has a certificate.</summary>
+    /// <summary>Marks a connection whose client presented a certificate.</summary>
     private sealed record Trusted(CancellationToken End);
 }

@@ -5,9 +5,9 @@ using RaftStore.Cluster.Limits;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Limits the number of connections, and shares them fairly. At the limit, a new connection evicts a connection of the address that has the most
-/// connections. So a client that leaks connections does not shut out probes and other clients. Thread-safe.</summary>
-/// <param name="limit">The most connections.</param>
+/// <summary>Limits the number of connections, and shares them fairly. At the limit, a new connection evicts one from the address with the most connections. So
+/// a client that leaks connections does not lock out probes and other clients. Thread-safe.</summary>
+/// <param name="limit">The maximum number of connections.</param>
 /// <param name="source">Where the limit comes from, for the log.</param>
 internal sealed class ConnectionLimiter(int limit, string source, ILogger log)
 {
@@ -19,7 +19,7 @@ internal sealed class ConnectionLimiter(int limit, string source, ILogger log)
     private readonly LogThrottle _warnings = new(intervalMs: 10_000);
     private long _closedCount;
 
-    /// <summary>The most connections.</summary>
+    /// <summary>The maximum number of connections.</summary>
     public int Limit => limit;
 
     /// <summary>The number of open connections.</summary>

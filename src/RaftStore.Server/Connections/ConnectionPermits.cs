@@ -1,7 +1,7 @@
 namespace RaftStore.Server.Connections;
 
-/// <summary>A connection's permits from the node's limit and from the client's limit. The permits are released even without a call to Dispose: after a flood of
-/// resets, Kestrel 10.0 sometimes abandons a closed HTTP/2 connection to the garbage collector. An attacker could otherwise use up all permits.</summary>
+/// <summary>A connection's permits from the node's limit and the client's limit. The permits are released even if Dispose is never called, because Kestrel 10.0
+/// sometimes abandons a closed HTTP/2 connection after a flood of resets. An attacker could otherwise use up all permits.</summary>
 /// <param name="ofNode">Null if either limit has refused the connection.</param>
 internal sealed class ConnectionPermits(IDisposable? ofNode, IDisposable? ofClient) : IDisposable
 {

@@ -1,7 +1,7 @@
 namespace RaftStore.Server.Connections;
 
-/// <summary>Decodes digits, and turns anything else into a letter. Kestrel uses this encoding for <c>Content-Length</c>, and would otherwise accept a sign
-/// before the digits, which RFC 9110 §8.6 forbids and other servers may read differently.</summary>
+/// <summary>Decodes <c>Content-Length</c> for Kestrel, and turns every non-digit into a letter. Kestrel would otherwise accept a leading sign. RFC 9110 §8.6
+/// forbids a sign, and other servers may interpret it differently.</summary>
 internal sealed class DigitsEncoding : ASCIIEncoding
 {
     /// <inheritdoc/>

@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Limits the HTTP/2 frames of one connection that cause work but ask for nothing (RFC 9113 §10.5). Request limits do not count these frames,
+/// <summary>Limits HTTP/2 frames that cause work but carry no request, per connection (RFC 9113 §10.5). Request limits do not count these frames,
 /// and Kestrel accepts any number of them. This class reads only the frame headers; Kestrel validates the frames.</summary>
 /// <remarks>
 /// <code>
@@ -24,13 +24,13 @@ internal sealed class FrameBudget(int maxStreams)
     private const byte PaddedFlag = 8;
     private const int MaxPaddingBytes = 256;
 
-    /// <summary>The size of a SETTINGS frame with room for every setting. A longer frame must repeat settings, and counts as several frames.</summary>
+    /// <summary>The size of a SETTINGS frame that contains every setting. A longer frame must repeat settings, and counts as several frames.</summary>
     private const int MaxSettingsBytes = 64;
 
     /// <summary>The control frames that a client may always send per stream: a priority, a window update and a reset.</summary>
     private const int RepliesPerStream = 3;
 
-    /// <summary>The server allows one control frame per this many bytes sent: a data frame has at least ten bytes and earns two window updates.</summary>
+    /// <summary>One control frame is allowed per this many bytes that the server sends: a data frame (10 bytes or more) earns two window updates.</summary>
     private const int SentBytesPerReply = 5;
 
     private readonly byte[] _header = new byte[HeaderBytes];
@@ -58,15 +58,15 @@ internal sealed class FrameBudget(int maxStreams)
         WindowUpdate = 8,
     }
 
-    /// <summary>Whether the frames of this second exceed the budget. <see cref="NoteGrpcCall"/> can make it false again.</summary>
-    /// <remarks>A client may open all its streams at once, before any is served.</remarks>
+    /// <summary>True if the frames in the current second exceed the budget. <see cref="NoteGrpcCall"/> can reset this to false.</summary>
+    /// <remarks>A client may open all its streams at once, before any stream is served.</remarks>
     public bool IsFlood => _isGrpcClient ? _waste > WastePerSecond : _waste + _rapidResets > WastePerSecond || _unservedStreams > maxStreams + WastePerSecond;
 
-    /// <summary>Records that a stream is a valid request. Until then the stream counts as waste, because Kestrel drops malformed ones. Thread-safe.</summary>
+    /// <summary>Records a valid request. Until then its stream counts as waste, because Kestrel drops malformed streams. Thread-safe.</summary>
     public void NoteRequest() => Interlocked.Increment(ref _requests);
 
-    /// <summary>Records that a gRPC call was admitted. From now on the client may cancel any number of calls: letting the calls run would cost no less, and
-    /// closing the connection would fail all the client's other calls. Thread-safe.</summary>
+    /// <summary>Records that a gRPC call was admitted. The client may then cancel any number of calls. A cancelled call costs no more than a completed call,
+    /// and closing the connection would fail all the client's other calls. Thread-safe.</summary>
     public void NoteGrpcCall() => _isGrpcClient = true;
 
     /// <summary>Counts the frames in the next bytes from the client. The bytes may begin or end in the middle of a frame.</summary>
@@ -124,7 +124,7 @@ internal sealed class FrameBudget(int maxStreams)
                 _unservedStreams++;
                 return false;
             case FrameType.Ping when !_readHasPing:
-                // gRPC measures the link with thousands of pings a second, but it waits for each response.
+                // Allow one ping per read. gRPC sends thousands of pings a second to measure the link, but waits for each response.
                 _readHasPing = true;
                 return false;
             case FrameType.Reset when stream > _lastStreamBeforeRead:

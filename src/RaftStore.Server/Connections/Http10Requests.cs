@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Serves a POST or PUT without a body behind nginx 1.22, whose default is to forward it as HTTP/1.0 without a length. Kestrel refuses that.</summary>
+/// <summary>Accepts an empty POST or PUT from nginx 1.22. By default nginx sends these as HTTP/1.0 without a length, which Kestrel rejects.</summary>
 internal static class Http10Requests
 {
     /// <summary>Rewrites an HTTP/1.0 POST or PUT without a length as HTTP/1.1, where a missing length means no body. The request must have <c>Connection:

@@ -11,11 +11,11 @@ internal static class Http2Detection
 {
     private static readonly Http2OverTls Http2 = new();
 
-    /// <summary>The first bytes of every HTTP/2 connection. No HTTP/1.1 request begins with them.</summary>
+    /// <summary>The first bytes of every HTTP/2 connection. No HTTP/1.1 request begins with these bytes.</summary>
     private static ReadOnlySpan<byte> Preface => "PRI "u8;
 
     /// <summary>Waits for a new connection's first bytes, and leaves them unread.</summary>
-    /// <param name="timeout">How long the client may send nothing.</param>
+    /// <param name="timeout">How long to wait for the first bytes.</param>
     public static async Task DetectAsync(ConnectionContext connection, TimeSpan timeout)
     {
         PipeReader input = connection.Transport.Input;

@@ -5,7 +5,7 @@ using RaftStore.Cluster.Limits;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Counts the frames of an HTTP/2 connection, and closes it if they exceed the <see cref="FrameBudget"/>.</summary>
+/// <summary>Counts the frames of an HTTP/2 connection, and closes the connection if they exceed the <see cref="FrameBudget"/>.</summary>
 internal sealed class Http2Input(ConnectionContext connection, IDuplexPipe transport, ClientOutput output, FrameBudget budget, ILogger log)
     : PipeReader, IDuplexPipe
 {
@@ -80,7 +80,7 @@ internal sealed class Http2Input(ConnectionContext connection, IDuplexPipe trans
     /// <inheritdoc/>
     public override ValueTask CompleteAsync(Exception? exception = null) => transport.Input.CompleteAsync(exception);
 
-    /// <summary>Waits before closing: frames are read before calls are admitted, so a gRPC client that cancels its first calls looks like a flood.</summary>
+    /// <summary>Pauses, then checks again before closing. Until its first call is admitted, a gRPC client that cancels calls looks like a flood.</summary>
     private async Task CloseIfFloodAsync(CancellationToken cancellationToken)
     {
         for (int waitedMs = 0; budget.IsFlood && waitedMs < PauseMs; waitedMs += PollIntervalMs)

@@ -3,7 +3,7 @@ namespace RaftStore.Server.Connections;
 /// <summary>Limits connections by the number of files that the process may open. The runtime ends a process that runs out of file descriptors.</summary>
 internal static class OpenFiles
 {
-    /// <summary>Files kept free for the log, snapshots, peers, and libraries that are loaded later.</summary>
+    /// <summary>File descriptors reserved for the log, snapshots, peers, and libraries that are loaded later.</summary>
     private const int Reserve = 192;
 
     private const string LineStart = "Max open files";
@@ -14,7 +14,7 @@ internal static class OpenFiles
     /// <returns><paramref name="wanted"/>, or fewer if the process may not open that many files.</returns>
     public static int MaxConnections(int wanted, int open, IEnumerable<string> limits)
     {
-        // The runtime raises its soft limit to the hard one, which is the second column.
+        // The runtime raises the soft limit to the hard limit, so read the hard limit from the second column.
         string? hard = limits.FirstOrDefault(line => line.StartsWith(LineStart, StringComparison.Ordinal))?[LineStart.Length..]
             .Split(' ', StringSplitOptions.RemoveEmptyEntries).ElementAtOrDefault(1);
         return int.TryParse(hard, NumberStyles.None, CultureInfo.InvariantCulture, out int files) ? Math.Clamp(files - open - Reserve, 1, wanted) : wanted;

@@ -2,8 +2,8 @@ using System.Net;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Counts connections whose client reads more slowly than responses are written. Each holds memory until the client reads or the connection is closed,
-/// so their number is limited, and one client cannot take every permit.</summary>
+/// <summary>Limits the number of slow connections, whose clients read more slowly than the server writes. A slow connection holds memory until its client reads
+/// or the connection is closed. No single client can take every permit.</summary>
 /// <param name="maxPermits">The maximum number of slow connections.</param>
 internal sealed class SlowClientLimiter(int maxPermits)
 {
@@ -16,7 +16,7 @@ internal sealed class SlowClientLimiter(int maxPermits)
     private readonly Lock _gate = new();
     private readonly Dictionary<IPAddress, int> _countByClient = [];
 
-    /// <summary>The waiting connections that still have the usual timeout.</summary>
+    /// <summary>The slow connections that still have the normal stall timeout.</summary>
     private readonly HashSet<ClientOutput> _withLongTimeout = [];
     private int _count;
 
@@ -36,7 +36,7 @@ internal sealed class SlowClientLimiter(int maxPermits)
         return new Problem(ProblemType.Overloaded, "This client has too many unread responses. Read those first, or try again later.");
     }
 
-    /// <summary>True if the client holds fewer permits than are still free.</summary>
+    /// <summary>True if the client holds fewer permits than the number of free permits.</summary>
     public bool HasCapacity(IPAddress client)
     {
         lock (_gate)
@@ -45,7 +45,7 @@ internal sealed class SlowClientLimiter(int maxPermits)
         }
     }
 
-    /// <summary>Takes a permit for a client that the server must wait for.</summary>
+    /// <summary>Takes a permit for a slow connection.</summary>
     /// <returns>False if no permit is free. Otherwise the caller must release the permit with <see cref="Leave"/>.</returns>
     public bool TryEnter(ClientOutput connection)
     {
@@ -73,7 +73,7 @@ internal sealed class SlowClientLimiter(int maxPermits)
         }
     }
 
-    /// <summary>Releases the permit: the client reads again, or has disconnected.</summary>
+    /// <summary>Releases the permit when the client resumes reading or disconnects.</summary>
     public void Leave(ClientOutput connection)
     {
         lock (_gate)

@@ -10,10 +10,10 @@ namespace RaftStore.Server.Hosting;
 /// <summary>Sets up the request pipeline and the endpoints of both APIs.</summary>
 internal static class ApiSetup
 {
-    /// <summary>Registers what the middleware and the endpoints need besides the node's services.</summary>
+    /// <summary>Registers the dependencies of the middleware and the endpoints, other than the node's services.</summary>
     public static void AddApi(this IServiceCollection services)
     {
-        // A meter from the factory belongs to this server, so that several servers in one process keep their metrics apart.
+        // Create the meter through the factory, so that several servers in one process have separate metrics.
         services.AddMetrics().AddSingleton(provider => provider.GetRequiredService<IMeterFactory>().Create(RequestTelemetry.SourceName, ServerVersion.Text))
             .AddSingleton<PrometheusExporter>().AddSingleton<RequestTelemetry>()
             .AddSingleton<ServerMetrics>().AddSingleton<INodeObserver, NodeLatencyMetrics>();
@@ -22,7 +22,7 @@ internal static class ApiSetup
         EtcdEndpoints.AddServices(services);
     }
 
-    /// <summary>Adds the middleware that every request passes, in this order, and maps the endpoints.</summary>
+    /// <summary>Adds the middleware in pipeline order, and maps the endpoints.</summary>
     public static void UseApi(this WebApplication app)
     {
         app.UseRouting();

@@ -18,19 +18,19 @@ namespace RaftStore.Server.Hosting;
 /// <summary>Builds the web application: Kestrel with its limits, the services and the APIs.</summary>
 internal static class ServerApp
 {
-    /// <summary>The longest request line. It has space for any key of 10 KiB; longer keys may need a transaction.</summary>
+    /// <summary>The maximum length of the request line. Any key up to 10 KiB fits; longer keys may have to be sent in a transaction.</summary>
     private const int MaxRequestLineBytes = 32 << 10;
 
     private const int MaxRequestHeaderBytes = 32 << 10;
     private const int MaxRequestHeaders = 100;
 
-    /// <summary>The most that is read ahead on a connection while a request is being served, pipelined requests included.</summary>
+    /// <summary>How many bytes Kestrel may read ahead on a connection while it serves a request. This includes pipelined requests.</summary>
     private const int MaxReadAheadBytes = 16 << 10;
 
     /// <summary>The minimum read-ahead, which is the size of one Kestrel buffer.</summary>
     private const int MinReadAheadBytes = 4 << 10;
 
-    /// <summary>With little memory, the read-ahead shrinks so that this many connections with unfinished requests fill a sixteenth of the memory.</summary>
+    /// <summary>If memory is small, the read-ahead is reduced so that this many unfinished requests use 1/16 of the memory.</summary>
     private const int UnfinishedRequests = 2000;
 
     private static readonly TimeSpan HeadersTimeout = TimeSpan.FromSeconds(10);
@@ -66,7 +66,7 @@ internal static class ServerApp
         AddServices(builder.Services, settings, loggers);
         builder.Services.AddApi();
 
-        // After this timeout every request has an outcome. Only clients that never finish sending or reading remain.
+        // Every request has an outcome within this timeout. Any connection still open then has a client that never finishes sending or reading.
         builder.Services.Configure<HostOptions>(options => options.ShutdownTimeout = TimeSpan.FromMilliseconds(settings.RequestTimeoutMs + 500));
         WebApplication app = builder.Build();
         app.UseApi();
@@ -118,7 +118,7 @@ internal static class ServerApp
         limits.MinResponseDataRate = SlowestRate;
     }
 
-    /// <summary>Replaces the default lifetime, which would take the process's signals.</summary>
+    /// <summary>Replaces the default host lifetime, which would handle the process's signals.</summary>
     private sealed class EmbeddedLifetime : IHostLifetime
     {
         public Task WaitForStartAsync(CancellationToken cancellationToken) => Task.CompletedTask;

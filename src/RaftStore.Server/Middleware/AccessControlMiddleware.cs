@@ -69,7 +69,7 @@ internal sealed class AccessControlMiddleware(
         return client;
     }
 
-    /// <summary>An operator with the endpoint's admin permission is exempt, so that an overloaded cluster can still be managed.</summary>
+    /// <summary>Callers with the endpoint's admin permission are exempt from the rate limit, so they can still manage an overloaded cluster.</summary>
     private bool IsRateLimited(ApiRequest request, in Caller caller)
     {
         RequiredPermission exempt = (caller.IsAuthenticated ? request.Policy.RateLimitExemption : null)
@@ -78,11 +78,10 @@ internal sealed class AccessControlMiddleware(
     }
 }
 
-/// <summary>Closes the connection of an unauthenticated client that floods it with HTTP/2 streams. Rejecting the streams would not free their
-/// memory.</summary>
+/// <summary>Closes the connection if an unauthenticated client opens HTTP/2 streams too fast. Rejecting the streams would not free their memory.</summary>
 internal sealed class UnauthenticatedStreamLimiter(Permissions permissions, ClientLimits limits)
 {
-    /// <summary>Counts a request without a known caller. It has no effect while authentication is off.</summary>
+    /// <summary>Counts an unauthenticated request. Does nothing while authentication is disabled.</summary>
     public void Count(HttpContext context)
     {
         if (HttpProtocol.IsHttp2(context.Request.Protocol) && permissions.Rules is { IsEnabled: true }

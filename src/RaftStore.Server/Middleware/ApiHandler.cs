@@ -33,7 +33,7 @@ internal static class ApiHandlerExtensions
     public static IEndpointConventionBuilder MapDelete(this IEndpointRouteBuilder routes, string pattern, ApiHandler handler) =>
         Map(routes, pattern, [HttpMethods.Delete], handler);
 
-    /// <summary>Creates a class of handlers. Its constructor gets its arguments from dependency injection.</summary>
+    /// <summary>Creates an instance of a handler class, with constructor arguments from dependency injection.</summary>
     public static T Create<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicConstructors)] T>(this IEndpointRouteBuilder routes) =>
         ActivatorUtilities.CreateInstance<T>(routes.ServiceProvider);
 

@@ -32,6 +32,6 @@ internal sealed record ApiRequest(RequestTarget Target, EndpointPolicy Policy)
     /// <summary>True if the request may come from an unauthenticated client. Such a request must not take shared memory.</summary>
     public bool IsPublic => Permission == RequiredPermission.None || Caller.Refusal is not null;
 
-    /// <summary>The feature of a request that has passed <see cref="ExactRoutingMiddleware"/>.</summary>
+    /// <summary>Gets this feature from the context. The request must have passed <see cref="ExactRoutingMiddleware"/>.</summary>
     public static ApiRequest Of(HttpContext context) => context.Features.GetRequiredFeature<ApiRequest>();
 }

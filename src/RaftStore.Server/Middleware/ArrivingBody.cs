@@ -2,8 +2,8 @@ using System.Net;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>The state in <see cref="RequestBodyBudget"/> for one body. A <see cref="BodyBuffer"/> owns it and reuses it for its next body.
-/// Everything but <see cref="Reader"/> and <see cref="Client"/> changes under the lock of <see cref="RequestBodyBudget"/>.</summary>
+/// <summary>The state that <see cref="RequestBodyBudget"/> keeps for one body. A <see cref="BodyBuffer"/> owns this object and reuses it for the next body. The
+/// lock of <see cref="RequestBodyBudget"/> guards all properties except <see cref="Reader"/> and <see cref="Client"/>.</summary>
 internal sealed class ArrivingBody
 {
     public ArrivingBody() => Node = new LinkedListNode<ArrivingBody>(this);
@@ -11,7 +11,7 @@ internal sealed class ArrivingBody
     /// <summary>This body's node in the list of all arriving bodies. The node is in the list only while memory is reserved.</summary>
     public LinkedListNode<ArrivingBody> Node { get; }
 
-    /// <summary>The request's body; cancelling its read wakes the request when the body is aborted.</summary>
+    /// <summary>The reader of the request body. Aborting the body cancels the pending read, which wakes the request.</summary>
     public PipeReader Reader { get; private set; } = PipeReader.Create(System.Buffers.ReadOnlySequence<byte>.Empty);
 
     /// <summary>The address of the client that sends the body.</summary>

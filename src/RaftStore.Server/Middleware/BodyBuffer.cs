@@ -2,8 +2,8 @@ using System.Net;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Buffers a request body. A body that arrives at once is copied once. Otherwise the pieces are kept separately and joined at the end, so that only
-/// the bytes received take memory. The caller can ask for free space in front of the body. Reusable, but not thread-safe.</summary>
+/// <summary>Buffers a request body. A body that arrives in a single read is copied once. Otherwise the pieces are kept separately and joined at the end, so
+/// that only the bytes received take memory. The caller can ask for free space in front of the body. Reusable, but not thread-safe.</summary>
 internal sealed class BodyBuffer(RequestBodyBudget arriving) : IDisposable
 {
     /// <summary>The size of a piece. It is small enough to stay off the large object heap.</summary>
@@ -37,9 +37,9 @@ internal sealed class BodyBuffer(RequestBodyBudget arriving) : IDisposable
         _length = 0;
     }
 
-    /// <summary>Adds bytes of the body.</summary>
-    /// <param name="isLast">True if nothing follows.</param>
-    /// <returns>False if there is no memory for another incomplete body, or for more of this body. In that case no bytes were added.</returns>
+    /// <summary>Appends bytes to the body.</summary>
+    /// <param name="isLast">True if these are the last bytes of the body.</param>
+    /// <returns>False if the memory budget for incomplete bodies is exhausted. In that case no bytes were added.</returns>
     public bool TryAppend(in ReadOnlySequence<byte> bytes, bool isLast)
     {
         if (!isLast || _pieces.Count > 0)

@@ -1,7 +1,7 @@
 namespace RaftStore.Server.Middleware;
 
 /// <summary>Checks a body's length against an endpoint's limit.</summary>
-/// <param name="bytes">The length that a body has, or will have.</param>
+/// <param name="bytes">The body's actual or declared length.</param>
 /// <returns>Null if the length is allowed; otherwise the error to respond with.</returns>
 internal delegate ValueTask<Problem?> BodyLimit(long bytes);
 

@@ -7,7 +7,7 @@ namespace RaftStore.Server.Middleware;
 /// bodies that are still arriving.</summary>
 internal sealed class BodyReader(ServerSettings settings) : IDisposable
 {
-    /// <summary>How long a response has to reach the client before its connection is aborted.</summary>
+    /// <summary>The delay before a connection is aborted, so that the response can reach the client first.</summary>
     private static readonly TimeSpan AbortDelay = TimeSpan.FromMilliseconds(100);
 
     private readonly RequestBodyBudget _arriving = new(
@@ -16,7 +16,7 @@ internal sealed class BodyReader(ServerSettings settings) : IDisposable
     /// <summary>The total bytes of all partly received bodies.</summary>
     public long ArrivingBytes => _arriving.Bytes;
 
-    /// <summary>Makes a buffer to read into.</summary>
+    /// <summary>Creates a buffer for a request body.</summary>
     public BodyBuffer NewBuffer() => new(_arriving);
 
     /// <inheritdoc/>
@@ -53,7 +53,7 @@ internal sealed class BodyReader(ServerSettings settings) : IDisposable
 
         if (http.ContentLength is not { } length || length > settings.MaxValueBytes)
         {
-            // Kestrel's limit suits only bodies of a known length. It also counts chunk framing, so it would refuse values just below our limit.
+            // Kestrel's limit works only for bodies of known length. For chunked bodies it counts the framing too, and rejects values just below our limit.
             RemoveKestrelLimit(context);
         }
 
@@ -79,7 +79,7 @@ internal sealed class BodyReader(ServerSettings settings) : IDisposable
 
             if (!taken)
             {
-                // The server would hold the connection for five more seconds to read the rest of the body, which may never come.
+                // Close the connection. Otherwise the server would wait five more seconds for the rest of the body, which may never arrive.
                 context.Response.Headers.Connection = "close";
                 context.Response.OnCompleted(AbortSoonAsync, context);
                 return body.Arrival.AbortReason ?? new Problem(ProblemType.Overloaded, "Too many long values are arriving at once. Try again later.");
@@ -98,8 +98,8 @@ internal sealed class BodyReader(ServerSettings settings) : IDisposable
         ((HttpContext)context).Abort();
     }
 
-    /// <summary>Removes Kestrel's limit for this body, because this class counts the bytes itself. After a refusal, Kestrel discards the rest of the body for
-    /// up to five seconds, so that a client that sends everything before it reads gets a response instead of a connection reset.</summary>
+    /// <summary>Removes Kestrel's limit for this body, because this class counts the bytes itself. After a rejection, Kestrel then drains the body for up to
+    /// five seconds. So a client that sends its whole body before reading gets the response, not a connection reset.</summary>
     private static void RemoveKestrelLimit(HttpContext context)
     {
         if (context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } feature)

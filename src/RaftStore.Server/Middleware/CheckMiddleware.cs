@@ -14,7 +14,7 @@ internal abstract class CheckMiddleware(RequestDelegate next)
     }
 
     /// <summary>Checks a request.</summary>
-    /// <returns>Null if it may go on; otherwise the error to respond with.</returns>
+    /// <returns>Null if the request may proceed; otherwise the error to respond with.</returns>
     protected abstract ValueTask<Problem?> CheckAsync(HttpContext context, ApiRequest request);
 
     private Task ContinueAsync(HttpContext context, ApiRequest request, Problem? problem)

@@ -3,7 +3,7 @@ namespace RaftStore.Server.Middleware;
 /// <summary>Sets the headers that every response has.</summary>
 internal sealed class CommonHeaders(NodeService node, ServerSettings settings)
 {
-    /// <summary>In a response, this node's cluster; in a request, the cluster that the client wants.</summary>
+    /// <summary>The cluster id header. A response gives this node's cluster; a request gives the cluster that the client expects.</summary>
     public const string ClusterHeader = "RaftStore-Cluster";
 
     private const string RevisionHeader = "RaftStore-Revision";
@@ -11,10 +11,10 @@ internal sealed class CommonHeaders(NodeService node, ServerSettings settings)
     private const string LeaderHeader = "RaftStore-Leader";
     private const string TermHeader = "RaftStore-Term";
 
-    /// <summary>Cached texts for leader and term: they change with an election or the members, not with every request.</summary>
+    /// <summary>Cached header values for the leader and the term. They change only after an election or a membership change.</summary>
     private LeaderTexts _texts = LeaderTexts.Unknown;
 
-    /// <summary>The id of this node's cluster, which never changes; null until it is formed.</summary>
+    /// <summary>The id of this node's cluster, which never changes; null until the cluster is bootstrapped.</summary>
     private string? _clusterText;
 
     /// <inheritdoc cref="_clusterText"/>

@@ -1,6 +1,6 @@
 namespace RaftStore.Server.Middleware;
 
-/// <summary>The state that the node must be in to serve an endpoint. Each value includes the ones before it.</summary>
+/// <summary>The state that the node must be in to serve an endpoint. Each value implies all earlier values.</summary>
 internal enum RequiredNodeState
 {
     /// <summary>Any state.</summary>
@@ -20,15 +20,15 @@ internal enum RequiredNodeState
 internal interface IErrorFormat
 {
     /// <summary>Writes an error response.</summary>
-    /// <returns>False if the client does not speak this format. It then gets <c>application/problem+json</c>.</returns>
+    /// <returns>False if the client does not use this format. The client then gets <c>application/problem+json</c>.</returns>
     bool TryWrite(HttpContext context, Problem problem);
 
-    /// <summary>The audit log's outcome for an error that a handler wrote in this format; null if it wrote none.</summary>
+    /// <summary>Returns the audit log outcome for an error that a handler wrote in this format; null if the handler wrote no error.</summary>
     string? OutcomeOf(HttpContext context);
 }
 
-/// <summary>The endpoint metadata that the middleware reads. <see cref="EndpointConventions"/> sets it. It is one object, so a request needs one
-/// lookup.</summary>
+/// <summary>The endpoint metadata that the middleware reads, set through <see cref="EndpointConventions"/>. All settings are in one object, so a request needs
+/// only one lookup.</summary>
 internal sealed record EndpointPolicy
 {
     /// <summary>The permission that the caller needs. The server does not start if an endpoint leaves this unset.</summary>
@@ -58,7 +58,7 @@ internal sealed record EndpointPolicy
     /// <summary>True if <c>--metrics-listen</c> also serves the endpoint. No permission is required there.</summary>
     public bool IsOnMetricsPort { get; init; }
 
-    /// <summary>True if unauthenticated requests reach the handler, which must reject them itself (<see cref="Caller.Refusal"/>).</summary>
+    /// <summary>True if unauthenticated requests reach the handler. The handler must then reject them (see <see cref="Caller.Refusal"/>).</summary>
     public bool DefersAuthentication { get; init; }
 
     /// <summary>True if the handler is so quick that it may run on the socket's I/O thread.</summary>

@@ -4,9 +4,9 @@ using RaftStore.Server.Connections;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Lets a request reach an endpoint only if its raw path and its method match exactly, and creates its <see cref="ApiRequest"/>.</summary>
-/// <remarks>Endpoint routing ignores case and a trailing slash, and sees the path after Kestrel has decoded it and removed dot segments. Handlers read the
-/// raw path, and a proxy may filter by it. Without this check, <c>/v1/kv/../status</c> would mean different things to each of them.</remarks>
+/// <summary>Lets a request reach an endpoint only if the raw path and the method match exactly. Also creates the <see cref="ApiRequest"/>.</summary>
+/// <remarks>Endpoint routing ignores case and a trailing slash, and sees the path after Kestrel has decoded it and removed dot segments. Handlers read the raw
+/// path, and a proxy may filter by it. Without this check, they could disagree about what <c>/v1/kv/../status</c> means.</remarks>
 internal sealed class ExactRoutingMiddleware
 {
     private readonly RequestDelegate _next;
@@ -15,8 +15,8 @@ internal sealed class ExactRoutingMiddleware
     private readonly Endpoint _notOnMetricsPort;
     private readonly bool _hasMetricsPort;
 
-    /// <summary>Checks the endpoints. The host calls this when it starts, before it listens.</summary>
-    /// <param name="fallbackFormat">Writes the error for an unknown path, if the client speaks that format.</param>
+    /// <summary>Validates the endpoints. The host calls this at startup, before it listens.</summary>
+    /// <param name="fallbackFormat">Writes the error for an unknown path, if the client uses that format.</param>
     /// <exception cref="InvalidOperationException">An endpoint has no permission or no HTTP method.</exception>
     public ExactRoutingMiddleware(RequestDelegate next, EndpointDataSource endpoints, IErrorFormat fallbackFormat, ServerSettings settings)
     {

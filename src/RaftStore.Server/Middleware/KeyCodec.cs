@@ -24,7 +24,7 @@ internal static class KeyCodec
     private static readonly SearchValues<char> Base64Alphabet = SearchValues.Create("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_=");
 
     /// <summary>Decodes percent-encoding.</summary>
-    /// <param name="text">ASCII; the server checks that for every request target.</param>
+    /// <param name="text">ASCII text. The server checks that every request target is ASCII.</param>
     /// <param name="plusIsSpace">True in a query, false in a path.</param>
     /// <param name="length">Bytes written.</param>
     public static KeyDecoding DecodePercent(ReadOnlySpan<char> text, bool plusIsSpace, Span<byte> target, out int length)

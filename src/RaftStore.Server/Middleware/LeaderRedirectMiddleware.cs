@@ -1,10 +1,9 @@
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Redirects a request with <c>redirect=true</c> to the leader. This applies to every endpoint that any node can serve for the whole
-/// cluster.</summary>
+/// <summary>Redirects a request with <c>redirect=true</c> to the leader. This applies to all cluster-wide endpoints, but not to node-specific ones.</summary>
 internal sealed class LeaderRedirectMiddleware(RequestDelegate next, NodeService node, CommonHeaders common)
 {
-    /// <summary>The query parameter. No endpoint has a parameter of its own with this name.</summary>
+    /// <summary>The name of the query parameter. No endpoint uses this name for another parameter.</summary>
     public const string Parameter = "redirect";
 
     /// <summary>Redirects the request, or passes it on if this node is the leader or does not know the leader's address.</summary>

@@ -4,18 +4,18 @@ using RaftStore.Raft.Membership;
 namespace RaftStore.Server.Middleware;
 
 /// <summary>The leader's name and the term as text, cached until either changes. Immutable.</summary>
-/// <remarks>The texts also depend on the configuration. A node that has just joined replays old log entries, whose configuration may not include the current
-/// leader. The leader's name then becomes known with a later configuration.</remarks>
+/// <remarks>The texts also depend on the configuration. A node that has just joined replays old configurations, which may not include the current leader. The
+/// node learns the leader's name only from a later configuration.</remarks>
 internal sealed class LeaderTexts
 {
-    /// <summary>The texts while nothing is known.</summary>
+    /// <summary>The texts to use before the node has a status.</summary>
     public static readonly LeaderTexts Unknown = new();
 
     private readonly NodeId _leader;
     private readonly long _term;
     private readonly Configuration? _members;
 
-    /// <summary>Makes the texts for a status.</summary>
+    /// <summary>Creates the texts for a status.</summary>
     public LeaderTexts(NodeStatus status)
     {
         _leader = status.Leader;

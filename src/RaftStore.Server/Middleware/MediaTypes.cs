@@ -11,7 +11,7 @@ internal static class MediaTypes
     /// <summary>A stream of items, one per line.</summary>
     public const string Ndjson = "application/x-ndjson";
 
-    /// <summary>Sets the headers of a response whose parts must reach the client at once. Without these headers, nginx buffers the response.</summary>
+    /// <summary>Sets the headers for a streaming response. Without these headers, nginx buffers the response.</summary>
     public static void BeginStream(this HttpResponse response, string mediaType)
     {
         response.ContentType = mediaType;

@@ -9,7 +9,7 @@ internal sealed class NodeStateMiddleware(RequestDelegate next, NodeService node
     protected override ValueTask<Problem?> CheckAsync(HttpContext context, ApiRequest request) => Check(request.Policy) is { } problem
         ? WaitForStartAsync(request.Policy, problem, context.RequestAborted) : default;
 
-    /// <summary>A request of etcd's API waits until the node has started and loaded its snapshot, for at most the request timeout.</summary>
+    /// <summary>Delays a request to etcd's API until the node has started and loaded its snapshot, or until the request times out.</summary>
     private async ValueTask<Problem?> WaitForStartAsync(EndpointPolicy policy, Problem? problem, CancellationToken cancellationToken)
     {
         long deadlineMs = node.Clock.NowMs + settings.RequestTimeoutMs;

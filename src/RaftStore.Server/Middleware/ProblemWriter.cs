@@ -66,7 +66,7 @@ internal static class ProblemWriter
         return buffer.WrittenSpan.ToArray();
     }
 
-    /// <summary>True for every method that HTTP does not call safe.</summary>
+    /// <summary>True for every HTTP method that is not a safe method.</summary>
     public static bool IsWrite(string method) => !HttpMethods.IsGet(method) && !HttpMethods.IsHead(method) && !HttpMethods.IsOptions(method)
         && !HttpMethods.IsTrace(method);
 }

@@ -7,12 +7,12 @@ namespace RaftStore.Server.Middleware;
 /// <summary>Reads the credentials of an HTTP or gRPC request, and passes them to the <see cref="Authenticator"/>.</summary>
 internal sealed class RequestAuthenticator(Authenticator authenticator, Permissions permissions, ServerSettings settings)
 {
-    /// <summary>The header with the token of etcd's clients.</summary>
+    /// <summary>The header in which etcd's clients send their token.</summary>
     private const string EtcdHeader = "token";
 
     private const string Basic = "Basic ";
 
-    /// <summary>True if other machines can reach the node without a client certificate. It then serves only its own machine until authentication is
+    /// <summary>True if other machines can reach the node without a client certificate. The node then serves only local clients until authentication is
     /// enabled.</summary>
     private readonly bool _isOpenToOthers = settings is { IsInsecure: false, RequiresClientCertificates: false }
         && !settings.Listen.All(url => new Uri(url).IsLoopback);

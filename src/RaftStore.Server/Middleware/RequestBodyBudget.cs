@@ -2,10 +2,10 @@ using System.Net;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Limits the memory of bodies that have arrived only in part. A body that stops arriving is aborted. If memory is short, the body that has stalled
-/// longest is aborted to free memory for a new one, so that no client can hold memory by never finishing.</summary>
-/// <remarks>Kestrel's minimum rate is not enough: it is an average since the request began, so a client that sends a megabyte at once, except for
-/// its last bytes, may then stall for a quarter of an hour.</remarks>
+/// <summary>Limits the memory for partly received bodies. A body that stops arriving is aborted. If memory is short, the body that has stalled longest is
+/// aborted to make space for a new body. So no client can hold memory by never finishing its request.</summary>
+/// <remarks>Kestrel's minimum data rate is not enough, because it is averaged from the start of the request. A client could send almost a whole megabyte at
+/// once and then stall for 15 minutes.</remarks>
 internal sealed class RequestBodyBudget : IDisposable
 {
     /// <summary>How many bytes must arrive to count as progress.</summary>
@@ -33,8 +33,8 @@ internal sealed class RequestBodyBudget : IDisposable
     private long _bytes;
 
     /// <summary>Starts watching for stalled bodies.</summary>
-    /// <param name="maxBytes">The most memory that all bodies may hold together.</param>
-    /// <param name="isShortOfMemory">True while no further body may begin to arrive in pieces.</param>
+    /// <param name="maxBytes">The maximum total memory of all bodies.</param>
+    /// <param name="isShortOfMemory">Returns true while no more partly received bodies may be admitted.</param>
     public RequestBodyBudget(long maxBytes, TimeProvider time, Func<bool> isShortOfMemory)
     {
         _maxBytes = maxBytes;
@@ -55,14 +55,14 @@ internal sealed class RequestBodyBudget : IDisposable
         }
     }
 
-    /// <summary>The limit for a machine or container with this much memory: a sixteenth of the memory, 64 MiB at most, but always enough for one body of the
+    /// <summary>The limit for a machine or container with this much memory. The limit is 1/16 of the memory, up to 64 MiB, but always fits one body of the
     /// maximum length.</summary>
     public static long MaxBytesFor(long memoryBytes) => Math.Max(Kv.HardLimits.MaxValueBytes + (1 << 20), Math.Min(memoryBytes / 16, 64L << 20));
 
     /// <inheritdoc/>
     public void Dispose() => _timer.Dispose();
 
-    /// <summary>Waits long enough that a body that is stalled now may be aborted to free its memory.</summary>
+    /// <summary>Waits until any currently stalled body can be aborted to free its memory.</summary>
     public Task WaitForRetryAsync() => Task.Delay(StallTimeoutUnderPressure, _time);
 
     /// <summary>Reserves memory for more of a body, if necessary by aborting another body.</summary>
@@ -157,8 +157,8 @@ internal sealed class RequestBodyBudget : IDisposable
             return slowest;
         }
 
-        // No body is stalled. Evict a body of the client that holds the most memory, but only if that client holds more than the new body's client would.
-        // Otherwise clients with equal shares would keep evicting each other.
+        // No body is stalled, so evict a body of the client that holds the most memory. Do so only if that client holds more than the new body's client would
+        // hold afterwards. Otherwise clients with equal shares would keep evicting each other.
         (IPAddress client, long held) = _bytesByClient.MaxBy(entry => entry.Value);
         return held > _bytesByClient.GetValueOrDefault(newcomer.Client) + bytes ? _bodies.First(body => body.Client.Equals(client)) : null;
     }

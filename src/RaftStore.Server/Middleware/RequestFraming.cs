@@ -4,12 +4,12 @@ using Microsoft.Extensions.Primitives;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Refuses requests whose end is ambiguous. If a proxy in front of this server read such a request differently, an attacker could smuggle in a second
-/// request in another client's name (RFC 9112 §11.2).</summary>
+/// <summary>Rejects requests with an ambiguous body length, to prevent request smuggling (RFC 9112 §11.2). If a proxy read the length differently, an attacker
+/// could inject a request that appears to come from another client.</summary>
 internal static class RequestFraming
 {
     /// <summary>Checks the headers that give the body's length.</summary>
-    /// <returns>Null if they are unambiguous; otherwise the error to respond with, after which the connection is closed.</returns>
+    /// <returns>Null if the length is unambiguous; otherwise the error to respond with. The connection is closed after the error.</returns>
     public static Problem? Check(HttpContext context)
     {
         IHeaderDictionary headers = context.Request.Headers;

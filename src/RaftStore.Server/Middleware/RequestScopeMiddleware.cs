@@ -7,7 +7,7 @@ using RaftStore.Server.Connections;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Surrounds each request: writes its error, and records it in the metrics, the trace and the audit log.</summary>
+/// <summary>Wraps each request. Writes the error response, if any, and records the request in the metrics, the trace and the audit log.</summary>
 /// <remarks>One middleware does all this, because each middleware that awaits costs an allocation per request.</remarks>
 internal sealed class RequestScopeMiddleware(RequestDelegate next, NodeService node, CommonHeaders common, RequestTelemetry telemetry, ILoggerFactory loggers)
 {

@@ -1,7 +1,7 @@
 namespace RaftStore.Server.Middleware;
 
-/// <summary>The raw request target, split at <c>?</c>. The framework's own path is not used: it removes dot segments, and decodes in a way that can
-/// turn two keys into one.</summary>
+/// <summary>The raw request target, split at <c>?</c>. The decoded path is not used, because Kestrel removes dot segments and can decode two different keys to
+/// the same text.</summary>
 internal readonly struct RequestTarget
 {
     private const string KeyPrefix = "/v1/kv/";
@@ -48,8 +48,8 @@ internal readonly struct RequestTarget
         return new RequestTarget(rawTarget, pathStart, mark < 0 ? rawTarget.Length : pathStart + mark);
     }
 
-    /// <summary>True if the path has a segment <c>.</c> or <c>..</c>; dots and slashes may be percent-encoded. Clients and proxies remove such segments,
-    /// so the request would reach another key.</summary>
+    /// <summary>True if the path has a segment <c>.</c> or <c>..</c>; dots and slashes may be percent-encoded. Clients and proxies remove such segments, so the
+    /// request would address a different key.</summary>
     public static bool HasDotSegment(ReadOnlySpan<char> path)
     {
         if (!path.ContainsAny('.', '%'))

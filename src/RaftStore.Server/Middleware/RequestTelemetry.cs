@@ -5,7 +5,7 @@ using Microsoft.AspNetCore.Http.Features;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>The metrics and the trace span of each request. Without an <see cref="ActivityListener"/> it allocates nothing.</summary>
+/// <summary>Records the metrics and the trace span of each request. Allocates nothing unless there is an <see cref="ActivityListener"/>.</summary>
 internal sealed class RequestTelemetry
 {
     /// <summary>The name of the server's <see cref="Meter"/> and <see cref="ActivitySource"/>.</summary>
@@ -55,7 +55,7 @@ internal sealed class RequestTelemetry
         return hasStatus ? fields : null;
     }
 
-    /// <summary>Records that a request has begun. Call <see cref="End"/> for it.</summary>
+    /// <summary>Records that a request has begun. Call <see cref="End"/> when the request ends.</summary>
     /// <returns>The request's span, or null if there is no listener. A span names the route pattern, never a key.</returns>
     public Activity? Begin(HttpContext context, ApiRequest request)
     {

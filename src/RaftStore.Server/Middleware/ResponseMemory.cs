@@ -7,7 +7,7 @@ namespace RaftStore.Server.Middleware;
 /// <summary>Charges responses of either API to the memory budget. A permit lasts until its request ends, and counts against the connection.</summary>
 internal static class ResponseMemory
 {
-    /// <summary>How much of a long response is copied out of the store at a time, unless one item is longer, in bytes.</summary>
+    /// <summary>How many bytes of a long response are copied out of the store at a time. A single item may exceed this size.</summary>
     public const int ChunkBytes = 64 << 10;
 
     /// <summary>Flush after this many bytes, which is half of what Kestrel buffers before it waits for the client.</summary>
@@ -15,15 +15,15 @@ internal static class ResponseMemory
 
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
-    /// <summary>Who is charged for a request's memory.</summary>
+    /// <summary>The owner that is charged for a request's memory: the request's connection.</summary>
     public static object OwnerOf(HttpContext context) => context.Features.Get<ClientOutput>() ?? (object)context.Connection;
 
-    /// <summary>Waits for memory that the response is about to take.</summary>
+    /// <summary>Reserves memory for a response before the response is built, and waits if necessary.</summary>
     /// <returns>Null, or the error to respond with.</returns>
     public static async ValueTask<Problem?> HoldAsync(this MemoryLimiter responses, HttpContext context, long bytes) => bytes == 0
         ? null : Keep(responses, context, bytes, await responses.AcquireAsync(OwnerOf(context), bytes, Timeout, context.RequestAborted));
 
-    /// <summary>Charges memory that the response already holds. It does not wait, because that would hold the memory longer.</summary>
+    /// <summary>Charges memory that the response already holds. This method never waits, because waiting would keep that memory in use for longer.</summary>
     /// <returns>Null, or the error to respond with.</returns>
     public static Problem? HoldOrRefuse(this MemoryLimiter responses, HttpContext context, long bytes)
         => Keep(responses, context, bytes, responses.TryAcquire(OwnerOf(context), bytes));
@@ -54,7 +54,7 @@ internal static class ResponseMemory
         return extent;
     }
 
-    /// <summary>Flushes if enough is written, and waits for a client that reads more slowly.</summary>
+    /// <summary>Flushes once enough bytes are buffered, and waits if the client is slow to read.</summary>
     /// <returns>False if the client has disconnected.</returns>
     public static ValueTask<bool> SendAsync(this PipeWriter writer) => writer.UnflushedBytes < SendBytes ? ValueTask.FromResult(true) : FlushAsync(writer);
 

@@ -2,7 +2,7 @@ using Microsoft.Extensions.Primitives;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Parses the headers that make a write idempotent or fence it with a lock, into <see cref="ApiRequest.Guard"/>.</summary>
+/// <summary>Parses the idempotency and fencing headers of a write into <see cref="ApiRequest.Guard"/>.</summary>
 internal sealed class WriteGuardMiddleware(RequestDelegate next) : CheckMiddleware(next)
 {
     /// <summary>The header with the idempotency key.</summary>
@@ -14,11 +14,11 @@ internal sealed class WriteGuardMiddleware(RequestDelegate next) : CheckMiddlewa
     /// <summary>The header that acknowledges a session's results.</summary>
     public const string AckHeader = "RaftStore-Session-Ack";
 
-    /// <summary>True if a request may have the guard headers. Only writes to the store may, not changes to members or accounts.</summary>
+    /// <summary>True if a request may have the guard headers. They are allowed on writes to the store, but not on changes to members or accounts.</summary>
     public static bool AppliesTo(string method, RequiredPermission permission) => ProblemWriter.IsWrite(method)
         && (permission & (RequiredPermission.Keys | RequiredPermission.Authenticated | RequiredPermission.Settings)) != RequiredPermission.None;
 
-    /// <summary>True if a request has an idempotency key, so that it may be a retry.</summary>
+    /// <summary>True if a request has an idempotency key, and therefore may be a retry.</summary>
     public static bool IsIdempotent(HttpRequest request) => request.Headers.ContainsKey(KeyHeader);
 
     /// <inheritdoc/>

@@ -6,7 +6,7 @@ namespace RaftStore.Server.Telemetry;
 /// <summary>etcd's alarms. etcd's tools consider a member with any alarm unhealthy, so a store that is only nearly full raises no alarm.</summary>
 internal static class Alarms
 {
-    /// <summary>The alarms that are active on a node: puts are rejected for lack of space, or its data is corrupt.</summary>
+    /// <summary>The active alarms of a node. An alarm is active if puts are rejected for lack of space, or if the node's data is corrupt.</summary>
     public static IEnumerable<AlarmType> Of(NodeService node)
     {
         // The rejection of one oversized value does not mean that the store is full.

@@ -5,7 +5,7 @@ using Tag = System.Collections.Generic.KeyValuePair<string, object?>;
 namespace RaftStore.Server.Telemetry;
 
 /// <summary>Collects the instruments of one <see cref="Meter"/>, and writes them in the Prometheus text format, version 0.0.4. Thread-safe.</summary>
-/// <remarks>OpenTelemetry's exporter for this format is in beta, adds a label to every sample, and omits counters that were never raised.</remarks>
+/// <remarks>OpenTelemetry's exporter for this format is in beta, adds a label to every sample, and omits counters that were never incremented.</remarks>
 internal sealed class PrometheusExporter : IDisposable
 {
     /// <summary>The media type of the format.</summary>
@@ -68,7 +68,7 @@ internal sealed class PrometheusExporter : IDisposable
 
         public string Name => instrument.Name;
 
-        /// <summary>An observable instrument reports totals, so each scrape starts from nothing.</summary>
+        /// <summary>Clears the previous scrape's values, because an observable instrument reports totals, not increments.</summary>
         public void ForgetObservations()
         {
             if (instrument.IsObservable)

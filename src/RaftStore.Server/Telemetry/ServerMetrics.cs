@@ -142,14 +142,14 @@ internal sealed class ServerMetrics(
 
     private MemoryUsage? Memory() => node.IsStarted ? memory.Measure(bodies.ArrivingBytes) : null;
 
-    /// <summary>Declares a metric with one series, which is missing while <paramref name="read"/> returns null.</summary>
+    /// <summary>Declares a metric with one series. The series is omitted while <paramref name="read"/> returns null.</summary>
     private void Add(string name, string help, Func<double?> read) => Observe(name, help, () => read() is { } value ? [new(value)] : []);
 
     /// <summary>Declares a metric with one series for each value of a label.</summary>
     private void Add(string name, string help, string label, Func<IEnumerable<(string Label, double Value)>> read) =>
         Observe(name, help, () => read().Select(one => new Measurement<double>(one.Value, Tag(label, one.Label))));
 
-    /// <summary>Declares a metric of the Raft group. It is missing until the node has started.</summary>
+    /// <summary>Declares a metric of the Raft group. The metric is omitted until the node has started.</summary>
     private void Group(string name, string help, Func<double?> read) =>
         Observe(name, help, () => node.IsStarted && read() is { } value ? [new(value, GroupTag())] : []);
 

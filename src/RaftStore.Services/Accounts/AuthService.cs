@@ -5,7 +5,7 @@ using RaftStore.Services.Keys;
 
 namespace RaftStore.Services.Accounts;
 
-/// <summary>Either a change to users, roles and tokens, based on one view of them, or the reason to refuse the request.</summary>
+/// <summary>The decision on a request to change users, roles or tokens: either the change to apply, or an error.</summary>
 /// <param name="Change">The change; null if there is nothing to change.</param>
 /// <param name="Problem">Why the change is refused; null if it is allowed.</param>
 internal readonly record struct AuthDecision(AuthChange? Change, Problem? Problem)
@@ -14,7 +14,7 @@ internal readonly record struct AuthDecision(AuthChange? Change, Problem? Proble
 }
 
 /// <summary>A new token.</summary>
-/// <param name="Token">The token, which nobody can look up later.</param>
+/// <param name="Token">The secret token. It cannot be retrieved later.</param>
 /// <param name="ExpiresMs">When the token expires, in milliseconds since 1970; 0 for never.</param>
 internal sealed record NewToken(string Token, long ExpiresMs);
 
@@ -38,7 +38,7 @@ internal sealed class AuthService(KvService store, Permissions permissions, Pass
 
     /// <summary>Changes users, roles and tokens.</summary>
     /// <param name="decide">Decides what to change. Called again if another change was applied in the meantime.</param>
-    /// <returns>Why nothing has changed, or null.</returns>
+    /// <returns>The error, or null on success.</returns>
     public async ValueTask<Problem?> ChangeAsync(ServiceCall call, Func<AuthView, AuthDecision> decide)
     {
         while (true)
@@ -95,7 +95,7 @@ internal sealed class AuthService(KvService store, Permissions permissions, Pass
 
         (string? hash, Problem? unusable) = await makeHash(current!.FindUser(name));
 
-        // Proposing as the cluster is safe, because the change applies only to the revision of the auth rules that authorized the caller.
+        // Proposing as the cluster is safe: the change is applied only if the auth rules that authorized the caller have not changed since.
         return unusable ?? await ChangeAsync(call with { Caller = Caller.Cluster }, rules => (condition, rules.FindUser(name)) switch
         {
             _ when AuthorizeUserChange(call, rules, name, roles) is { } denied => new AuthDecision(null, denied),
@@ -130,7 +130,7 @@ internal sealed class AuthService(KvService store, Permissions permissions, Pass
             account with { Roles = [.. account.Roles.Where(name => name != role.Name)] })],
     }, null);
 
-    /// <summary>Makes a token for a machine.</summary>
+    /// <summary>Creates a machine token.</summary>
     /// <param name="lifeMs">The token's lifetime in milliseconds; 0 for no expiry.</param>
     public async ValueTask<(NewToken? Made, Problem? Problem)> MakeTokenAsync(ServiceCall call, string name, IReadOnlyList<string> roles, long lifeMs)
     {
@@ -173,7 +173,7 @@ internal sealed class AuthService(KvService store, Permissions permissions, Pass
         return outcome.Problem is { } refused ? (null, refused) : (made, null);
     }
 
-    /// <summary>Changing a user needs the permission 'auth', except when users change their own existing password and keep their roles.</summary>
+    /// <summary>Changing a user requires the 'auth' permission, unless the user only changes their own existing password.</summary>
     private static Problem? AuthorizeUserChange(in ServiceCall call, AuthView rules, string name, IReadOnlyList<string>? roles)
     {
         if (rules.FindUser(name) is { Secret.Length: > 0 } user && user.Number == call.Caller.Account && roles?.SequenceEqual(user.Roles) != false)

@@ -2,14 +2,14 @@ using RaftStore.Kv;
 
 namespace RaftStore.Services.Audit;
 
-/// <summary>Collects the audit data of one request. Keys are recorded during the permission check, so no request can access a key without a trace.</summary>
+/// <summary>Collects the audit data of one request. Keys are recorded during the permission check, so every key access is audited.</summary>
 /// <param name="log">The audit log to write to.</param>
-/// <param name="action">What was asked for.</param>
-/// <param name="who">The caller's name; null if it is unauthenticated.</param>
+/// <param name="action">The requested action.</param>
+/// <param name="who">The caller's name; null if the caller is unauthenticated.</param>
 /// <param name="from">Where the request came from.</param>
 internal sealed class AuditEntry(AuditLog log, string action, string? who, string? from)
 {
-    /// <summary>The most keys or ranges in one line. A request with more gets several lines; all but the last have the outcome <c>continued</c>.</summary>
+    /// <summary>The maximum number of keys or ranges per line. Larger requests span lines; all but the last line have the outcome <c>continued</c>.</summary>
     private const int MaxKeys = HardLimits.MaxPlainOperations;
 
     /// <summary>Paths and names are cut after this many characters, because an attacker may have chosen them.</summary>
@@ -29,7 +29,7 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     /// <summary>Whether a transaction's comparisons held; null for other requests.</summary>
     public bool? Succeeded { get; set; }
 
-    /// <summary>Wraps permissions so that every key that is checked against them is recorded.</summary>
+    /// <summary>Returns a wrapper around the permissions that records every key it checks.</summary>
     /// <param name="revision">The revision that is read; 0 for none.</param>
     public AccountPermissions Telling(AccountPermissions granted, long revision)
     {
@@ -37,14 +37,14 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
         return granted.WithObserver(Note);
     }
 
-    /// <summary>Notes which users, roles or tokens a request is about.</summary>
+    /// <summary>Records which users, roles or tokens a request affects.</summary>
     public void NoteAbout(string? names) => _about = names is null ? null : Cut(names);
 
-    /// <summary>Notes the revision that a request has made or read.</summary>
+    /// <summary>Records the revision that a request has written or read.</summary>
     public void NoteRevision(long revision) => _revision = Math.Max(_revision, revision);
 
     /// <summary>Writes a line. A watch stream writes one line per watch.</summary>
-    /// <param name="outcome"><c>ok</c>, or what was wrong.</param>
+    /// <param name="outcome"><c>ok</c>, or the name of the error.</param>
     public void Write(string outcome)
     {
         _isWritten = true;

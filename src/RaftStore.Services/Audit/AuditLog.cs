@@ -8,10 +8,10 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Audit;
 
-/// <summary>Writes a line of JSON for each request to a file, in the background. A full file is renamed, and the oldest is deleted.</summary>
+/// <summary>Writes one line of JSON per request to a file, in the background. A full file is rotated, and the oldest file is deleted.</summary>
 internal sealed class AuditLog : IAsyncDisposable
 {
-    /// <summary>How many full files are kept.</summary>
+    /// <summary>How many rotated files are kept.</summary>
     private const int MaxOldFiles = 10;
 
     /// <summary>Memory for lines that wait to be written: enough for 60,000 ordinary lines, or a few lines of maximum length.</summary>
@@ -27,8 +27,8 @@ internal sealed class AuditLog : IAsyncDisposable
     private readonly ILogger _log;
     private readonly Channel<AuditLine> _waiting = Channel.CreateUnbounded<AuditLine>(new UnboundedChannelOptions { SingleReader = true });
 
-    /// <summary>Throttles flood lines so that filling the default files takes days. Wrong passwords have a separate limit, so floods cannot hide
-    /// them.</summary>
+    /// <summary>Throttles lines that may be part of a flood, so that an attacker needs days to fill the files at their default size. Failed logins have a
+    /// separate limit, so other floods cannot hide them.</summary>
     private readonly PartitionedRateLimiter<AuditLine> _floodLines = PartitionedRateLimiter.Create<AuditLine, bool>(line =>
         RateLimitPartition.GetTokenBucketLimiter(line.About is not null && line.Outcome == ProblemType.Unauthenticated.Name,
             _ => new() { TokenLimit = 1000, TokensPerPeriod = 1, ReplenishmentPeriod = TimeSpan.FromSeconds(1) }));
@@ -61,7 +61,7 @@ internal sealed class AuditLog : IAsyncDisposable
     /// <summary>How many lines were lost because they could not be written.</summary>
     public long Dropped => Interlocked.Read(ref _dropped);
 
-    /// <summary>True if requests must be refused, because they could not be recorded.</summary>
+    /// <summary>True if requests must be rejected because the audit log cannot record them.</summary>
     public bool MustRefuse => _settings.RefusesWhenFull && (_isBroken || Interlocked.Read(ref _waitingBytes) >= MaxWaitingBytes / 2);
 
     /// <summary>Queues a line. The line is discarded if the queue is full.</summary>

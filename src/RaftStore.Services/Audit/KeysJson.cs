@@ -8,7 +8,7 @@ namespace RaftStore.Services.Audit;
 /// <summary>Writes the fields <c>key</c>, <c>prefix</c>, or <c>start</c> and <c>end</c>. A binary key is base64url, in a field whose name ends in 64.</summary>
 internal static class KeysJson
 {
-    /// <summary>The suffix of the name of a field whose value is base64url.</summary>
+    /// <summary>The suffix that marks a field as base64url-encoded.</summary>
     public const string BytesSuffix = "64";
 
     public static void Write(Utf8JsonWriter json, KeyRange keys)

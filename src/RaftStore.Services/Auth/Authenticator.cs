@@ -14,7 +14,7 @@ internal sealed class Authenticator(NodeHost host, Permissions permissions, Pass
     private const string CommonNameOid = "2.5.4.3";
     private const string Bearer = "Bearer ";
 
-    /// <summary>How many tokens to remember.</summary>
+    /// <summary>The maximum number of cached tokens.</summary>
     private const int MaxKnown = 10_000;
 
     private readonly ConditionalWeakTable<X509Certificate2, string> _names = [];
@@ -52,12 +52,12 @@ internal sealed class Authenticator(NodeHost host, Permissions permissions, Pass
         TryReadPair(encoded, out string user, out string password) ? LogInAsync(user, password, anonymous.From)
         : new((anonymous, new Problem(ProblemType.Unauthenticated, "The header Authorization does not have the form of 'Basic'.")));
 
-    /// <summary>The user that a client certificate names; <paramref name="anonymous"/> if there is none.</summary>
+    /// <summary>Returns the user named in a client certificate, or <paramref name="anonymous"/> if there is no such user.</summary>
     public Caller Identify(Caller anonymous, AuthView rules, X509Certificate2? certificate) =>
         NameIn(certificate) is { } name ? CallerOf(rules.FindUser(name), anonymous) : anonymous;
 
     /// <summary>Checks a token, with or without the Bearer prefix.</summary>
-    /// <param name="extendsLogin">True to extend the login to <c>--login-ttl</c> after this use, as in etcd.</param>
+    /// <param name="extendsLogin">True to keep the login valid for another <c>--login-ttl</c> from now, as in etcd.</param>
     public ValueTask<(Caller Caller, Problem? Problem)> IdentifyAsync(Caller anonymous, AuthView? rules, string presented, bool extendsLogin)
     {
         ReadOnlySpan<char> token = (presented.StartsWith(Bearer, StringComparison.OrdinalIgnoreCase) ? presented.AsSpan(Bearer.Length) : presented).Trim();
@@ -74,7 +74,7 @@ internal sealed class Authenticator(NodeHost host, Permissions permissions, Pass
         return new((known.Caller with { From = anonymous.From }, null));
     }
 
-    /// <summary>Proposes a later expiry for a login, in the background. An extra eighth of the TTL is added, so most uses need no log entry.</summary>
+    /// <summary>Extends a login in the background. The new expiry includes an extra 1/8 of the TTL, so most requests need no log entry.</summary>
     private void Extend(KnownToken known)
     {
         (long nowMs, long extendedMs) = (NowMs, Volatile.Read(ref known.ExtendedMs));

@@ -15,13 +15,13 @@ internal readonly record struct Caller(long Account, string? Name, IPAddress? Fr
     /// <summary>The caller for requests that a node makes on behalf of the cluster, not of a client.</summary>
     public static readonly Caller Cluster = new(AuthAccount.ClusterNumber, "cluster");
 
-    /// <summary>When a machine's token expires, in milliseconds since 1970; 0 for never.</summary>
+    /// <summary>When the caller's machine token expires, in milliseconds since 1970; 0 for never.</summary>
     public long ExpiresMs { get; init; }
 
-    /// <summary>The user name that came with a wrong password; null for none.</summary>
+    /// <summary>The user name from a failed login; otherwise null.</summary>
     public string? Claimed { get; init; }
 
-    /// <summary>The authentication error, if the route admits the caller despite it; otherwise null.</summary>
+    /// <summary>The authentication error, if the endpoint lets unauthenticated requests reach its handler; otherwise null.</summary>
     public Problem? Refusal { get; init; }
 
     /// <summary>True if the caller is authenticated.</summary>
@@ -33,10 +33,10 @@ internal readonly record struct Caller(long Account, string? Name, IPAddress? Fr
     /// <summary>True if the caller's open watches and renewals continue after a password change, as in etcd.</summary>
     public bool SurvivesPasswordChange { get; init; }
 
-    /// <summary>True if the caller's password has changed since its login.</summary>
+    /// <summary>True if the password has changed since the caller logged in.</summary>
     public bool HasOldPassword(AuthView rules) => rules.IsEnabled && rules.Find(Account) is { } now && now.SecretRevision != SecretRevision;
 
-    /// <summary>The caller's current permissions, for a stream that it opened earlier.</summary>
+    /// <summary>The caller's current permissions. Used to recheck a stream that is already open.</summary>
     public AccountPermissions PermissionsBy(AuthView rules) =>
         HasExpired || (!SurvivesPasswordChange && HasOldPassword(rules)) ? AccountPermissions.None : rules.PermissionsOf(Account);
 }

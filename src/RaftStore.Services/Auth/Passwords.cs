@@ -15,19 +15,19 @@ namespace RaftStore.Services.Auth;
 /// <summary>Hashes and checks passwords. Each hash takes about 0.1 s of CPU time, so only one hash is computed at a time.</summary>
 internal sealed partial class Passwords : IDisposable
 {
-    /// <summary>The longest password.</summary>
+    /// <summary>The maximum password length.</summary>
     public const int MaxLength = 1024;
 
-    /// <summary>The most failed logins per minute for one user from one address.</summary>
+    /// <summary>The maximum number of failed logins per minute for one user from one address.</summary>
     private const int MaxFailures = 10;
 
-    /// <summary>The most failed logins per minute from one address, across all users.</summary>
+    /// <summary>The maximum number of failed logins per minute from one address, across all users.</summary>
     private const int MaxAddressFailures = 100;
 
-    /// <summary>The queue limit, both for password checks from one address and for waiting addresses. The addresses take turns.</summary>
+    /// <summary>The maximum number of queued password checks per address, and of queued addresses. Addresses are served in turn.</summary>
     private const int MaxWaiting = 1000;
 
-    /// <summary>The highest cost of a bcrypt hash: about a second. etcd's default is 10.</summary>
+    /// <summary>The maximum bcrypt cost, at which a hash takes about a second. etcd's default is 10.</summary>
     private const int MaxBcryptCost = 14;
 
     private const int Iterations = 210_000;
@@ -43,8 +43,8 @@ internal sealed partial class Passwords : IDisposable
     private readonly PartitionedRateLimiter<IPAddress> _hashingByAddress = PartitionedRateLimiter.Create<IPAddress, IPAddress>(
         address => RateLimitPartition.GetConcurrencyLimiter(address, _ => new ConcurrencyLimiterOptions { PermitLimit = 1, QueueLimit = MaxWaiting }));
 
-    /// <summary>A cache of verified passwords, keyed by the account's stored hash. Without it, a client that sends its password with every request would wait
-    /// for hashing each time. The cache holds only keyed hashes, and only this process knows the key.</summary>
+    /// <summary>A cache of verified passwords, indexed by the account's stored hash. Without the cache, a client that sends its password with every request
+    /// would wait for hashing each time. The cache holds only keyed hashes of the passwords, and the hash key never leaves this process.</summary>
     private readonly ConcurrentDictionary<string, UInt128> _verified = new(StringComparer.Ordinal);
 
     private readonly byte[] _key = RandomNumberGenerator.GetBytes(32);

@@ -3,14 +3,14 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Auth;
 
-/// <summary>Authorizes requests before their handlers run. Keys are checked later, by the state that a request reads or changes: a <see cref="KvView"/>
-/// rejects reads, and the state machine rejects commands.</summary>
+/// <summary>Authorizes requests before their handlers run. Key permissions are checked later: <see cref="KvView"/> checks them for reads, and the state machine
+/// checks them for writes.</summary>
 internal sealed class Permissions(NodeHost host)
 {
     private AuthView? _rules;
     private bool _hasCaughtUp;
 
-    /// <summary>The newest auth rules that this node knows, even while it loads a snapshot; null until the node first has a state.</summary>
+    /// <summary>The newest auth rules that this node knows; null until the node has loaded its first state. Stays available while a snapshot loads.</summary>
     public AuthView? Rules
     {
         get
@@ -20,19 +20,19 @@ internal sealed class Permissions(NodeHost host)
         }
     }
 
-    /// <summary>Checks a call by the rules that this node knows.</summary>
+    /// <summary>Checks a call against this node's local auth rules.</summary>
     /// <returns>Null if the caller has the required permission; otherwise the error.</returns>
     public Problem? Check(in ServiceCall call) => Check(call, Rules);
 
-    /// <summary>Checks a call by the newest rules of the cluster, for a change that does not go through the state machine.</summary>
+    /// <summary>Checks a call against the cluster's newest auth rules. Use this for changes that bypass the state machine.</summary>
     public async ValueTask<Problem?> CheckNewestAsync(ServiceCall call, long deadlineMs) =>
         Outcomes.BeforeWrite(await host.StartedReplica.ConfirmReadAsync(deadlineMs)) ?? Check(call);
 
     /// <summary>Records that this node has confirmed with a quorum that its state is current.</summary>
     public void NoteCaughtUp() => _hasCaughtUp = true;
 
-    /// <summary>Checks that a stale read is safe. After a start, the node must catch up once, because authentication may have been enabled while it was down. A
-    /// node that finds no leader and knows no user or token serves its data anyway, because that data was open to everybody.</summary>
+    /// <summary>Checks that a stale read is safe. A restarted node must catch up once, because authentication may have been enabled while it was down. If the
+    /// node finds no leader and has no users or tokens, it serves its data anyway, because that data was open to everybody.</summary>
     /// <returns>Null if this node's auth rules can be used.</returns>
     public Problem? CheckCaughtUp()
     {
@@ -42,7 +42,7 @@ internal sealed class Permissions(NodeHost host)
     }
 
     /// <summary>Checks a call.</summary>
-    /// <param name="rules">The users and roles. Null before the node has a state, when there is nothing to protect.</param>
+    /// <param name="rules">The users and roles. Null if the node has no state yet, and therefore nothing to protect.</param>
     public static Problem? Check(in ServiceCall call, AuthView? rules)
     {
         if (call.Permission == RequiredPermission.None || rules is not { IsEnabled: true })

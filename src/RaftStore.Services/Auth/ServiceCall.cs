@@ -3,18 +3,18 @@ using RaftStore.Services.Audit;
 namespace RaftStore.Services.Auth;
 
 /// <summary>The context of a call to a service: the caller, the required permission and the deadline.</summary>
-/// <param name="Caller">Who calls.</param>
+/// <param name="Caller">The sender of the request.</param>
 /// <param name="Permission">The permission that the route requires.</param>
-/// <param name="DeadlineMs">The latest time for a response, on the node's clock in milliseconds. The node's own timeout applies as well, and starts when the
+/// <param name="DeadlineMs">The deadline for the response, in milliseconds on the node's clock. The node's request timeout also applies, and starts when the
 /// service is called.</param>
 internal readonly record struct ServiceCall(Caller Caller, RequiredPermission Permission, long DeadlineMs = long.MaxValue)
 {
-    /// <summary>What a write requires in addition to its own conditions; null for nothing.</summary>
+    /// <summary>The idempotency key and fencing token of a write; null if there are none.</summary>
     public WriteGuard? Guard { get; init; }
 
-    /// <summary>True to wait for a leader as etcd does: for the request timeout and two election timeouts, even if no leader is known.</summary>
+    /// <summary>True to keep waiting while no leader is known, as etcd does. The limit is the request timeout plus two election timeouts.</summary>
     public bool WaitsForLeader { get; init; }
 
-    /// <summary>Notes which keys the call is about, for the audit log; null if the call is not audited.</summary>
+    /// <summary>The audit entry that records which keys the call accesses; null if the call is not audited.</summary>
     public AuditEntry? Audit { get; init; }
 }

@@ -5,7 +5,7 @@ using System.Text;
 
 namespace RaftStore.Services.Auth;
 
-/// <summary>What the cluster stores of a token. Tokens are random and long, so they cannot be guessed, and a fast hash is enough.</summary>
+/// <summary>The hash that the cluster stores instead of a token. A fast hash is enough, because tokens are long and random and cannot be guessed.</summary>
 /// <param name="digest">A hash of the token; only its first half is used.</param>
 internal readonly struct TokenHash(ReadOnlySpan<byte> digest)
 {
@@ -14,7 +14,7 @@ internal readonly struct TokenHash(ReadOnlySpan<byte> digest)
     /// <summary>The first half of the token's hash.</summary>
     public UInt128 Value { get; } = BinaryPrimitives.ReadUInt128BigEndian(digest);
 
-    /// <summary>Makes a new token.</summary>
+    /// <summary>Generates a new token.</summary>
     public static string NewToken() => Prefix + Convert.ToHexString(RandomNumberGenerator.GetBytes(32)).ToLowerInvariant();
 
     public static TokenHash Of(string token) => new(SHA256.HashData(Encoding.UTF8.GetBytes(token)));

@@ -6,13 +6,13 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Backup;
 
-/// <summary>Captures the state for the backups of every API, and limits how many are sent at a time.</summary>
+/// <summary>Captures the state for backups, and limits the number of concurrent backups. Both APIs use this service.</summary>
 internal sealed class BackupService(NodeHost host, Permissions permissions, ServerSettings settings)
 {
     /// <summary>How long a backup client may stop reading. The timeout is long, because the client's disk may hang and backup streams are few.</summary>
     public static readonly TimeSpan StallTimeout = TimeSpan.FromMinutes(1);
 
-    /// <summary>The most snapshots sent at a time. Each transfer keeps old versions in memory and keeps a processor busy with checksums.</summary>
+    /// <summary>The maximum number of concurrent backups. Each backup keeps old versions in memory and keeps a processor busy with checksums.</summary>
     private const int MaxStreams = 2;
 
     private int _streams;

@@ -21,20 +21,20 @@ internal static class Outcomes
         _ => throw new ArgumentOutOfRangeException(nameof(outcome), outcome.Certainty, "Not a certainty."),
     };
 
-    /// <summary>A quarantined node serves no data.</summary>
+    /// <summary>The error that a quarantined node returns instead of data.</summary>
     public static Problem Diverged()
         => new(ProblemType.Diverged,
         "This node's state differs from that of the other members, so it serves no data. Ask another node. To repair this one, run kvctl member repair; "
         + "its /v1/status says more.");
 
-    /// <summary>A node that is loading a snapshot has no state to serve.</summary>
+    /// <summary>The error from a node that is loading a snapshot and has no state to serve.</summary>
     public static Problem Loading()
         => new(ProblemType.NotCaughtUp, "This node is loading a snapshot and has no data to serve yet. Ask another node; /v1/status shows the progress.");
 
     /// <summary>The error for a read whose revision was compacted before the response began.</summary>
     public static Problem Of(RevisionCompactedException lost) => new(ProblemType.Compacted, $"{lost.Message} Start again.");
 
-    /// <summary>A node that is shutting down takes no new requests.</summary>
+    /// <summary>The error for a new request while the node is shutting down.</summary>
     public static Problem ShuttingDown() => new(ProblemType.ShuttingDown, "This node is shutting down. Ask another node.");
 
     /// <summary>The error for a read that could not be confirmed.</summary>
@@ -46,7 +46,7 @@ internal static class Outcomes
     public static Problem? BeforeWrite(RefusalReason reason) => OfRefusal(reason, isWrite: true);
 
     /// <summary>The error for a command's result.</summary>
-    /// <returns>Null if the command was carried out. For a transaction, either branch counts as carried out.</returns>
+    /// <returns>Null if the command succeeded. A transaction succeeds whichever branch it takes.</returns>
     public static Problem? OfResult(in KvResult result) => result.Status switch
     {
         KvStatus.Done or KvStatus.ComparisonFailed => null,

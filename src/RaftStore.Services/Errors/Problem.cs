@@ -11,17 +11,17 @@ internal sealed record Problem(ProblemType Type, string Detail)
     /// <summary>For 412: the key's mod revision, or 0 if there is no such key; -1 for no <c>ETag</c>.</summary>
     public long CurrentRevision { get; init; } = -1;
 
-    /// <summary>For a missing key: the revision that deleted it, if history still has it; otherwise 0.</summary>
+    /// <summary>For a missing key: the revision at which the key was deleted, or 0 if history does not contain the deletion.</summary>
     public long DeletedRevision { get; init; }
 
-    /// <summary>The store's revision that the response refers to: a key that is missing now may exist in a newer one. Null for this node's latest
+    /// <summary>The store's revision that the response refers to; null for this node's latest revision. A key reported as missing may exist at a later
     /// revision.</summary>
     public long? StoreRevision { get; init; }
 
-    /// <summary>True if an earlier try of the same write may have been applied.</summary>
+    /// <summary>True if an earlier attempt of the same write may have been applied.</summary>
     public bool IsOutcomeUnknown { get; init; }
 
-    /// <summary>For 507: true if the write was refused before it reached the log, and not by the state machine.</summary>
+    /// <summary>For 507: true if this node rejected the write before proposing it; false if the state machine rejected it.</summary>
     public bool IsOfThisNode { get; init; }
 
     /// <summary>For 429 and 503: how long the client should wait.</summary>

@@ -10,8 +10,8 @@ using RaftStore.Services.Limits;
 
 namespace RaftStore.Services.Keys;
 
-/// <summary>Reads and writes for every API. An API parses a request, calls this from any thread, and writes the response; permissions, limits, consistency and
-/// timeouts are decided here. Needs a node of a formed cluster.</summary>
+/// <summary>Serves reads and writes for every API, and enforces permissions, limits, consistency and timeouts. An API only parses the request, calls this
+/// service from any thread, and writes the response. The node must be bootstrapped.</summary>
 internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuota quota, ServerSettings settings)
 {
     /// <summary>The transaction size that is always allowed, in bytes.</summary>
@@ -25,7 +25,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
 
     private const int UpgradePollMs = 10;
 
-    /// <summary>The node's memory for responses.</summary>
+    /// <summary>The node's memory budget for responses.</summary>
     public MemoryLimiter Responses => host.Budget.Responses;
 
     /// <summary>The longest value that this node accepts now: its own limit or the cluster's, whichever is lower.</summary>
@@ -36,16 +36,16 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
     /// <summary>The latest state on this node; null while it loads a snapshot.</summary>
     private KvView? View => Replica.View;
 
-    /// <summary>When a call that begins now times out, on the node's clock in milliseconds.</summary>
+    /// <summary>The deadline of a call that begins now, in milliseconds on the node's clock.</summary>
     private long TimeoutMs => host.Clock.NowMs + settings.RequestTimeoutMs;
 
-    /// <summary>Waits until this node is as recent as the read requires, and returns the state to read from.</summary>
+    /// <summary>Waits until this node has caught up as far as the read requires, and returns the state to read from.</summary>
     /// <param name="resumeOn">The thread on which the caller continues.</param>
     public PendingRead ReadAsync(ServiceCall call, ReadConstraints constraints, ResumeOn resumeOn = ResumeOn.ThreadPool)
         => new(this, call, constraints, WaitForConsistencyAsync(call, constraints, resumeOn));
 
-    /// <summary>Returns the state to read from once this node is as recent as the read requires.</summary>
-    /// <param name="refusal">Why this node could not catch up, if it could not.</param>
+    /// <summary>Finishes a read after the wait for this node to catch up, and returns the state to read from.</summary>
+    /// <param name="refusal">The reason, if this node failed to catch up.</param>
     public ReadOutcome EndRead(in ServiceCall call, in ReadConstraints constraints, RefusalReason refusal)
     {
         if (!constraints.IsStale && refusal == RefusalReason.None)
@@ -60,19 +60,19 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
             : Outcomes.OfRead(refusal) is { } refused ? ReadOutcome.Refused(refused) : TakeView(call, constraints);
     }
 
-    /// <summary>False if the caller has lost the permission to read a range, such as in the middle of a long response.</summary>
+    /// <summary>False if the caller has lost the permission to read a range, for example during a long response.</summary>
     public bool MayStillRead(in ServiceCall call, KeyRange range) => permissions.Rules is not { IsEnabled: true } rules
         || (Permissions.Check(call, rules) is null && rules.PermissionsOf(call.Caller.Account).MayRead(range));
 
-    /// <summary>Deletes a range, and returns its items as they were. The caller must dispose of the outcome.</summary>
+    /// <summary>Deletes a range, and returns the deleted items. The caller must dispose of the outcome.</summary>
     public async ValueTask<ChangeOutcome> DeleteWithPreviousAsync(ServiceCall call, KeyRange range)
     {
         using KvReader? before = Replica.OpenReader();
         return WithReader(await WriteAsync(call, new DeleteRangeCommand(range, wantsPrevious: true)), before);
     }
 
-    /// <summary>Sends a command to the cluster and waits for its outcome, or refuses it.</summary>
-    /// <param name="command">What to do, with its conditions.</param>
+    /// <summary>Validates and proposes a command, and waits for its outcome.</summary>
+    /// <param name="command">The command, including its conditions.</param>
     /// <param name="resumeOn">The thread on which the caller continues.</param>
     public PendingChange WriteAsync<TCommand>(ServiceCall call, TCommand command, ResumeOn resumeOn = ResumeOn.ThreadPool)
         where TCommand : IKvCommand, allows ref struct
@@ -82,7 +82,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
             : new PendingChange(ProposeAsync(call, command.Encode(), command.ValueBytes > 0, resumeOn), audit: call.Audit);
     }
 
-    /// <summary>Carries out a transaction, or refuses it. A read-only transaction is served like a read, without a log entry. The caller must dispose of the
+    /// <summary>Validates and executes a transaction. A read-only transaction is served like a read, without a log entry. The caller must dispose of the
     /// outcome.</summary>
     /// <param name="isStale">True if a read-only transaction need not be linearizable.</param>
     /// <param name="uncountedBytes">Bytes of the encoded transaction that do not count towards <see cref="CheckTransactionAsync"/>.</param>
@@ -148,14 +148,14 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
             return ReadOutcome.Refused(refused);
         }
 
-        // A leader with an older build does not tell this node what to wait for. A linearizable read makes this node catch up.
+        // Use a linearizable read to catch up, because a leader with an older build does not tell this node what to wait for.
         ReadOutcome after = await ReadAsync(call, default);
         return after.Problem is null
             ? after : ReadOutcome.Refused(
             new Problem(ProblemType.Timeout, "The settings are changed, but this node could not read them back in time. Ask for them again."));
     }
 
-    /// <summary>Raises the revision above every revision that another store can have issued, and compacts all history.</summary>
+    /// <summary>Raises the revision above any revision that another store could have issued, and compacts all history.</summary>
     /// <param name="aboveRevision">The last known revision of the other store.</param>
     public async ValueTask<ChangeOutcome> BumpRevisionAsync(ServiceCall call, long aboveRevision)
     {
@@ -178,7 +178,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
             : new ChangeOutcome(default, new Problem(ProblemType.InvalidRequest, HistoryFork.TooHigh));
     }
 
-    /// <summary>Checks a value's length before the value is received. If the value exceeds the cluster's limit as this node knows it, the node catches up and
+    /// <summary>Checks a value's length before the value is received. If the value exceeds this node's copy of the cluster's limit, the node catches up and
     /// checks again, because the limit may have been raised.</summary>
     /// <returns>Null if the value is not too long.</returns>
     public async ValueTask<Problem?> CheckValueAsync(long valueBytes)
@@ -198,7 +198,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
     }
 
     /// <summary>Adds a reader for the deferred parts of a result.</summary>
-    /// <param name="before">A reader opened before the command. It has kept the data for the deferred parts in memory.</param>
+    /// <param name="before">A reader opened before the command was proposed. This reader keeps the data of the deferred parts in memory.</param>
     private ChangeOutcome WithReader(in ChangeOutcome outcome, KvReader? before)
     {
         if (outcome.Problem is not null || !outcome.Result.HasDeferred)
@@ -213,7 +213,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
     private Problem? Check<TCommand>(in TCommand command)
         where TCommand : IKvCommand, allows ref struct
     {
-        // The cluster's own limits are checked where the command is applied: this node may not know the latest ones.
+        // The state machine checks the cluster's limits when it applies the command, because this node's copy of the limits may be stale.
         return command.HasValidKeys
             ? (command.ValueBytes <= settings.MaxValueBytes ? null : ValueTooLong())
             : new Problem(ProblemType.InvalidKey, $"A key is empty or too long: it must have 1 to {HardLimits.MaxKeyBytes} bytes.");
@@ -227,8 +227,8 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
         await WaitForRulesAsync(KvCommand.RulesFor(command.Span)) ? await ProposeWithinQuotaAsync(call, command, hasValues, ResumeOn.ThreadPool)
             : new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.OldRules, default);
 
-    /// <summary>Waits briefly for a rules version. An unwritten store waits for the latest version, which has the defaults for a new cluster.</summary>
-    /// <returns>False if the rules in force are older than <paramref name="needed"/>.</returns>
+    /// <summary>Waits briefly for a rules version. A store with no writes yet waits for the latest version, which has the defaults for new clusters.</summary>
+    /// <returns>False if the current rules version is older than <paramref name="needed"/>.</returns>
     private async ValueTask<bool> WaitForRulesAsync(RulesVersion needed)
     {
         long endMs = host.Clock.NowMs + UpgradeTimeoutMs;
@@ -248,7 +248,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
     private async ValueTask<WriteOutcome> ProposeIfItFitsAsync(ServiceCall call, ReadOnlyMemory<byte> command) => await quota.EnforceAsync(command.Length)
         ? new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.NodeQuota, default) : await ProposeAsync(call, command, ResumeOn.ThreadPool);
 
-    /// <summary>Proposes a command for a caller. The state machine checks their permissions when it applies the command.</summary>
+    /// <summary>Proposes a command for a caller. The state machine checks the caller's permissions when it applies the command.</summary>
     private ValueTask<WriteOutcome> ProposeAsync(in ServiceCall call, ReadOnlyMemory<byte> command, ResumeOn resumeOn)
     {
         ReadOnlyMemory<byte> guarded = call.Guard?.Around(command) ?? command;
@@ -280,7 +280,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
     private bool MayPropose(in Caller caller, ReadOnlyMemory<byte> command) =>
         permissions.Rules is not { IsEnabled: true } rules || KvCommand.IsAllowed(command.Span, rules.PermissionsOf(caller.Account));
 
-    /// <summary>When a call times out, on the node's clock in milliseconds.</summary>
+    /// <summary>A call's deadline, in milliseconds on the node's clock.</summary>
     public long DeadlineOf(in ServiceCall call) => Math.Min(call.DeadlineMs, TimeoutMs + (call.WaitsForLeader ? 2L * settings.MinElectionTimeoutMs : 0));
 
     private ValueTask<RefusalReason> WaitForConsistencyAsync(in ServiceCall call, in ReadConstraints constraints, ResumeOn resumeOn)
@@ -308,7 +308,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
         long stalenessMs = -1;
         if (constraints.IsStale)
         {
-            // Take the time before the view, so that the view is at least as fresh as the response says.
+            // Read the timestamp before the view, so that the view is at least as fresh as the response reports.
             long freshAsOfMs = Replica.Status.FreshAsOfMs;
             stalenessMs = freshAsOfMs < 0 ? ReadOutcome.UnknownAge : Math.Max(0, host.Clock.NowMs - freshAsOfMs);
         }

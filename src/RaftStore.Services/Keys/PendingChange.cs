@@ -6,10 +6,10 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Keys;
 
-/// <summary>A write under way. Await it, once, for its <see cref="ChangeOutcome"/>.</summary>
-/// <param name="written">The replica's result, once the write has ended.</param>
-/// <param name="refused">Why the write was not even proposed; null if it was.</param>
-/// <param name="audit">Receives the revision; null for none.</param>
+/// <summary>A write in progress. Await it only once to get its <see cref="ChangeOutcome"/>.</summary>
+/// <param name="written">Completes with the replica's result.</param>
+/// <param name="refused">The error if the write was rejected before it was proposed; otherwise null.</param>
+/// <param name="audit">The audit entry that records the revision, or null.</param>
 /// <remarks>An async method could do the same, but would allocate memory for each write.</remarks>
 internal readonly struct PendingChange(ValueTask<WriteOutcome> written, Problem? refused = null, AuditEntry? audit = null)
 {
@@ -40,7 +40,7 @@ internal readonly struct PendingChange(ValueTask<WriteOutcome> written, Problem?
 }
 
 /// <summary>The outcome of a write.</summary>
-/// <param name="Result">The store's response; empty if the write did not reach it.</param>
+/// <param name="Result">The store's result; empty if the write did not reach the store.</param>
 /// <param name="Problem">Null if the write was applied. After an error, see <see cref="ProblemType.LeavesOutcomeUnknown"/>.</param>
 internal readonly record struct ChangeOutcome(KvResult Result, Problem? Problem) : IDisposable
 {

@@ -5,7 +5,7 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Keys;
 
-/// <summary>A read under way. Await it, once, for its <see cref="ReadOutcome"/>.</summary>
+/// <summary>A read in progress. Await it only once to get its <see cref="ReadOutcome"/>.</summary>
 /// <remarks>An async method could do the same, but would allocate memory for each read.</remarks>
 internal readonly struct PendingRead
 {
@@ -15,11 +15,11 @@ internal readonly struct PendingRead
     private readonly ReadConstraints _constraints;
     private readonly ValueTask<RefusalReason> _recent;
 
-    /// <summary>A read that waits until this node is recent enough.</summary>
-    /// <param name="store">Has the state to read from.</param>
-    /// <param name="call">Who reads.</param>
+    /// <summary>A read that waits for this node to catch up.</summary>
+    /// <param name="store">Provides the state to read from.</param>
+    /// <param name="call">The context of the call.</param>
     /// <param name="constraints">How recent the state must be.</param>
-    /// <param name="recent">Completes when this node has caught up far enough, or has failed to.</param>
+    /// <param name="recent">Completes when this node has caught up far enough, or has failed to catch up.</param>
     public PendingRead(KvService store, in ServiceCall call, in ReadConstraints constraints, ValueTask<RefusalReason> recent)
     {
         _store = store;

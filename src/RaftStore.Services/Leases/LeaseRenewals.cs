@@ -8,7 +8,7 @@ namespace RaftStore.Services.Leases;
 /// <param name="renewAsync">Renews these leases, at most <see cref="RenewLeasesCommand.MaxCount"/>, and returns one result part per lease.</param>
 internal sealed class LeaseRenewals(Func<long[], Task<ChangeOutcome>> renewAsync)
 {
-    /// <summary>The next batch is proposed after this time even if the previous batch has no result yet, which can take until its deadline.</summary>
+    /// <summary>How long the next batch waits for the previous batch's result. Otherwise a lost batch would block renewals until its deadline.</summary>
     private static readonly TimeSpan LongestWait = TimeSpan.FromMilliseconds(50);
 
     private readonly Lock _gate = new();
@@ -16,7 +16,7 @@ internal sealed class LeaseRenewals(Func<long[], Task<ChangeOutcome>> renewAsync
     private bool _isSending;
 
     /// <summary>Renews a lease.</summary>
-    /// <returns>The lease's terms in <see cref="KvResult.Lease"/>, or why it was not renewed.</returns>
+    /// <returns>The renewed lease in <see cref="KvResult.Lease"/>, or the error.</returns>
     public Task<ChangeOutcome> RenewAsync(long id)
     {
         TaskCompletionSource<ChangeOutcome> caller = new(TaskCreationOptions.RunContinuationsAsynchronously);

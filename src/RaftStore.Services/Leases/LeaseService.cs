@@ -18,7 +18,7 @@ internal sealed class LeaseService(NodeHost host, KvService store, Permissions p
     {
         if (permissions.Rules is { IsEnabled: true } && (View is not { } view || CheckRenewal(call.Caller, view, id) is not null))
         {
-            // This node may not know the lease yet, or a new permission.
+            // Catch up first: this node may not yet know the lease or a newly granted permission.
             Problem? refused = Outcomes.BeforeWrite(await host.StartedReplica.ConfirmReadAsync(store.DeadlineOf(call)))
                 ?? (View is { } newest ? CheckRenewal(call.Caller, newest, id) : Outcomes.Loading());
 

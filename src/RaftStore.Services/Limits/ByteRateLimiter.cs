@@ -2,8 +2,8 @@ using System.Threading.RateLimiting;
 
 namespace RaftStore.Services.Limits;
 
-/// <summary>Limits bytes per second. The length of a request or response is not known in advance, so the limiter grants any amount, then refuses until the
-/// excess has drained. Acquire 0 bytes to test whether the limit is exceeded.</summary>
+/// <summary>Limits bytes per second. The length of a request or response is not known in advance, so the limiter grants any amount. It then refuses further
+/// requests until the excess has drained. Acquire 0 bytes to test whether the limit is exceeded.</summary>
 internal sealed class ByteRateLimiter(long bytesPerSecond) : RateLimiter
 {
     private readonly Lock _gate = new();

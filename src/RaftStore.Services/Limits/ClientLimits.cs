@@ -5,13 +5,13 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Limits;
 
-/// <summary>Per-client limits on requests, bytes, connections and watches. The limiters forget idle clients by themselves.</summary>
+/// <summary>Per-client limits on requests, bytes, connections and watches. The limiters drop the state of idle clients automatically.</summary>
 internal sealed class ClientLimits(ServerSettings settings) : IDisposable
 {
     /// <summary>The token bucket is refilled this often, in milliseconds, so that a client is not blocked for a whole second.</summary>
     private const int PeriodMs = 100;
 
-    /// <summary>An HTTP/2 stream whose body never ends holds about 6 KiB for 5 to 15 s, even if it is refused. At this rate, that is at most 45 MiB.</summary>
+    /// <summary>An HTTP/2 stream whose body never ends holds about 6 KiB for 5 to 15 s, even if refused. This rate limits the total to 45 MiB.</summary>
     private const int UnauthenticatedStreamsPerSecond = 500;
 
     private readonly PartitionedRateLimiter<ClientId>? _requests = Make(settings.RequestsPerSecond, limit => new TokenBucketRateLimiter(PerSecond(limit)));
@@ -127,6 +127,6 @@ internal readonly record struct ClientId(long Account, IPAddress? Address)
     /// <summary>The client of a request.</summary>
     public static ClientId Of(Caller caller) => caller.IsAuthenticated ? new ClientId(caller.Account, null) : OfAddress(caller.From);
 
-    /// <summary>A client of which only the address is known.</summary>
+    /// <summary>A client that is identified only by its address.</summary>
     public static ClientId OfAddress(IPAddress? address) => new(0, address ?? IPAddress.None);
 }

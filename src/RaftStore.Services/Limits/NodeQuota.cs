@@ -17,8 +17,8 @@ internal sealed class NodeQuota(NodeHost host, ServerSettings settings, ILogger<
     /// <summary>True if the store's size on this node plus <c>moreBytes</c> exceeds the quota.</summary>
     public bool IsExceeded(int moreBytes) => settings.QuotaBytes > 0 && host.Replica?.View?.UsedBytes + moreBytes > settings.QuotaBytes;
 
-    /// <summary>Checks <see cref="IsExceeded"/> again on the newest state, since keys may just have been deleted, and makes a full store read-only.</summary>
-    /// <returns>True if this node must refuse the bytes. False if they may fit or the store is read-only. The state machine then decides, because it knows
+    /// <summary>Rechecks <see cref="IsExceeded"/> on the newest state, in case keys were just deleted. If the store is full, makes it read-only.</summary>
+    /// <returns>True if this node must reject the write. False if the write may fit or the store is read-only. The state machine then decides, because it knows
     /// which branch a transaction takes and whether a write is a retry.</returns>
     public async Task<bool> EnforceAsync(int moreBytes)
     {
@@ -40,7 +40,7 @@ internal sealed class NodeQuota(NodeHost host, ServerSettings settings, ILogger<
         return (await replica.WriteAsync(AuthorizedCommand.Encode(Caller.Cluster.Account, change.Span), DeadlineMs)).Certainty != WriteCertainty.Applied;
     }
 
-    /// <summary>Enforces the quota against writes through other nodes, until cancelled.</summary>
+    /// <summary>Periodically enforces the quota, to catch writes that arrive through other nodes. Runs until cancelled.</summary>
     public async Task RunAsync(CancellationToken stoppingToken)
     {
         using PeriodicTimer timer = new(Interval);

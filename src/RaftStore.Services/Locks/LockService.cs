@@ -5,7 +5,7 @@ using RaftStore.Services.Leases;
 
 namespace RaftStore.Services.Locks;
 
-/// <summary>Takes locks for callers, and waits in the queue for them. Thread-safe.</summary>
+/// <summary>Acquires locks on behalf of callers, and waits in a lock's queue if necessary. Thread-safe.</summary>
 internal sealed class LockService(NodeHost host, KvService store, LeaseService leases, Permissions permissions)
 {
     /// <summary>How often the first waiter checks whether the lock is free, in milliseconds.</summary>
@@ -14,11 +14,11 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
     /// <summary>How often the other waiters check, in milliseconds.</summary>
     private const int OthersPollMs = 250;
 
-    /// <summary>Takes a lock.</summary>
+    /// <summary>Acquires a lock.</summary>
     /// <param name="request">The lock request. This method sets its <c>Ticket</c> and <c>Waits</c>.</param>
     /// <param name="waitMs">How long to wait for the lock.</param>
     /// <param name="caller">Cancelled when the caller disconnects. The claim then leaves the queue.</param>
-    /// <returns>The claim that holds the lock, or why there is none.</returns>
+    /// <returns>The claim that holds the lock, or the error.</returns>
     public async ValueTask<(LockClaim? Claim, Problem? Problem)> AcquireAsync(
         ServiceCall call, AcquireLockCommand request, long waitMs, CancellationToken caller)
     {
@@ -103,11 +103,11 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
         Owner = host.StartedReplica.View?.Table<LocksView>().Holder(name)?.Owner,
     };
 
-    /// <summary>Leaves the queue after a wait that has ended.</summary>
-    /// <returns>The claim if it has got the lock at the last moment; otherwise the error to return.</returns>
+    /// <summary>Leaves the queue after a wait has ended.</summary>
+    /// <returns>The claim, if it acquired the lock at the last moment; otherwise the error to return.</returns>
     private async ValueTask<(LockClaim? Claim, Problem? Problem)> LeaveAsync(ServiceCall call, LockClaim claim, CancellationToken end)
     {
-        // A caller that has lost the permission for the lock must leave its queue, too.
+        // Leave the queue even if the caller no longer has permission for the lock.
         ChangeOutcome left = await store.WriteAsync(
             call with { Caller = Caller.Cluster }, new LeaveLockCommand(claim.Lease, claim.Ticket, Releases: end.IsCancellationRequested));
         if (left.Problem is not null)
@@ -134,7 +134,7 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
                 // Renew through the log: this node may be behind and the claim may have ended. A new holder also needs its full time to live.
                 ChangeOutcome renewed = await leases.RenewAsync(call with { Caller = Caller.Cluster }, claim.Lease);
 
-                // A lease that has keys outlives its claim.
+                // Check the claim too: a lease with attached keys still exists after its claim has ended.
                 bool isClaimGone = renewed.Problem is null && host.StartedReplica.View?.Table<LocksView>().Find(claim.Name, claim.Lease) is null;
                 if (isClaimGone || renewed.Problem?.Type == ProblemType.LeaseNotFound)
                 {
@@ -143,7 +143,7 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
 
                 if (renewed.Problem is null && token > 0)
                 {
-                    // Requests with the same owner share a claim. Repeat the request to become its latest requester, or another could release it on leaving.
+                    // Requests with the same owner share a claim. Repeat this request to take the claim over; otherwise a cancelled request could release it.
                     return claim.Owner.Length > 0 ? null : token;
                 }
 
@@ -156,7 +156,7 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
         return 0;
     }
 
-    /// <summary>Whether a caller may hold a lock, by the newest rules that this node knows.</summary>
+    /// <summary>Whether a caller may hold a lock, according to this node's newest auth rules.</summary>
     private bool MayTakeLock(Caller caller, string name) => permissions.Rules is not { IsEnabled: true } rules
         || KvCommand.IsAllowed(new ReleaseLockCommand(name, 1).Encode().Span, rules.PermissionsOf(caller.Account));
 }

@@ -5,7 +5,7 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Members;
 
-/// <summary>The error responses for a membership change or leadership transfer that was not carried out.</summary>
+/// <summary>The error responses for a failed membership change or leadership transfer.</summary>
 internal static class MemberProblems
 {
     /// <summary>The error for a membership change; null if the change succeeded.</summary>

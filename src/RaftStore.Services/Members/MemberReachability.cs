@@ -7,8 +7,8 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Members;
 
-/// <summary>Checks which node is at a member's peer address before the members are changed. With a mistyped address, a member would never catch up,
-/// or another node would be dialled forever.</summary>
+/// <summary>Checks which node is at a member's peer address before a membership change. With a mistyped address, the member would never catch up, or the
+/// cluster would keep dialling the wrong node.</summary>
 internal sealed class MemberReachability(NodeHost host)
 {
     /// <summary>Timeout for the whole check, in milliseconds. It must fit into the request's timeout of a few seconds.</summary>
@@ -24,8 +24,8 @@ internal sealed class MemberReachability(NodeHost host)
             : null;
     }
 
-    /// <summary>Checks a member that is to replace <paramref name="replaced"/>, which must be dead. The new node may be started later, because the cluster
-    /// refuses it while the old member has its name. If a node already responds, it must be the new member.</summary>
+    /// <summary>Checks the replacement for <paramref name="replaced"/>. The old member must be down. The new node need not be running yet, because it cannot
+    /// join while the old member has its name. If a node responds at the new address, that node must be the new member.</summary>
     public async ValueTask<Problem?> CheckReplacementAsync(NewMember added, NodeId replaced)
     {
         Configuration members = host.StartedReplica.Status.Configuration;
@@ -41,7 +41,7 @@ internal sealed class MemberReachability(NodeHost host)
             ? null : Refusal(EvaluateNew(probe.Node, added.Name, added.Instance, host.Cluster), added.Peer);
     }
 
-    /// <summary>Checks a member's new address. The member may be down, but no other node may respond there.</summary>
+    /// <summary>Checks a member's new address. The member may be down, but its address must not belong to another node.</summary>
     public async ValueTask<Problem?> CheckMovedAsync(NodeId member, string peer)
     {
         PeerProbe probe = await host.ProbeAsync(peer, TimeoutMs);
@@ -60,8 +60,8 @@ internal sealed class MemberReachability(NodeHost host)
         _ => null,
     };
 
-    /// <summary>The error to show if an operator adds a member whose name is taken, because starting a node would not help then. Null if a node asks to join
-    /// by itself: it may be restarting, and must be told what is wrong with its address.</summary>
+    /// <summary>The error for an operator who adds a member under a name that is taken. Null if a node sent the request itself, because a restarting node
+    /// already has its name and needs the error about its address instead.</summary>
     private Problem? NameTaken(NewMember added) => added.Instance == 0 && host.StartedReplica.Status.Configuration.Members.FirstOrDefault(
         member => string.Equals(member.Name, added.Name, StringComparison.Ordinal)) is { } present
         ? new Problem(ProblemType.MemberConflict,
@@ -86,7 +86,7 @@ internal sealed class MemberReachability(NodeHost host)
         ? $"{found.Name} (id {found.Id} of cluster {found.Cluster}) answers"
         : $"{found.Name} answers";
 
-    /// <summary>True for an initial member whose <c>--cluster</c> names one of this cluster's members. Such a node joins once it is added.</summary>
+    /// <summary>True if the node is still bootstrapping and its <c>--cluster</c> names a member of this cluster. Such a node joins once it is added.</summary>
     private bool WaitsForThisCluster(PeerInfo found, NewMember added) => found is { Stage: NodeStage.Forming, InitialMembers: { } founders }
         && found.Name == added.Name && founders.Voters.Any(founder => founder.Name != found.Name
             && host.StartedReplica.Status.Configuration.FindByName(founder.Name)?.PeerAddress == founder.PeerAddress);

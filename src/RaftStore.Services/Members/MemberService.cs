@@ -12,17 +12,16 @@ namespace RaftStore.Services.Members;
 /// <param name="Peer">Its peer address: host:port.</param>
 /// <param name="Client">Its client URL; null or empty if unknown.</param>
 /// <param name="AutoPromote">True to promote the learner to a voter once it has caught up.</param>
-/// <param name="Instance">The number of the joining node's data directory; 0 if an operator adds the member.</param>
+/// <param name="Instance">The id of the joining node's data directory; 0 if an operator adds the member.</param>
 internal sealed record NewMember(string Name, string Peer, string? Client, bool AutoPromote, ulong Instance);
 
-/// <summary>The result of a change of members.</summary>
+/// <summary>The result of a membership change.</summary>
 /// <param name="Outcome">The leader's response.</param>
 /// <param name="Members">The members after the change.</param>
 /// <param name="Problem">Why the change failed or has an unknown outcome; null on success.</param>
 internal readonly record struct MemberOutcome(AdminOutcome Outcome, Configuration Members, Problem? Problem);
 
-/// <summary>Changes the cluster's members, for every API: add, move, remove, promote, repair, transfer leadership. Needs a node of a formed
-/// cluster.</summary>
+/// <summary>Adds, moves, removes, promotes and repairs members, and transfers leadership, for every API. The node must be bootstrapped.</summary>
 internal sealed class MemberService(NodeHost host, Permissions permissions, ServerSettings settings)
 {
     /// <summary>How long a request waits for a repair before it returns the progress instead. This is well below a client's timeout.</summary>
@@ -34,8 +33,8 @@ internal sealed class MemberService(NodeHost host, Permissions permissions, Serv
 
     private Configuration Members => Replica.Status.Configuration;
 
-    /// <summary>Finds a member by id or name. A replacement shares its name with the old member until it takes over. That name means the voter in a replace
-    /// request, and the learner in any other request. An id can select either.</summary>
+    /// <summary>Finds a member by id or name. During a replacement, the old voter and the new learner share a name. That name selects the voter in a replace
+    /// request, and the learner in any other request. An id can select either member.</summary>
     /// <returns>Null, or the error if there is no such member.</returns>
     public Problem? Find(string text, out NodeId id, bool meansVoter = false)
     {
@@ -82,7 +81,7 @@ internal sealed class MemberService(NodeHost host, Permissions permissions, Serv
     /// <summary>Promotes a learner to a voter.</summary>
     public ValueTask<MemberOutcome> PromoteAsync(ServiceCall call, NodeId id) => ChangeAsync(call, new PromoteLearner(id));
 
-    /// <summary>Repairs a quarantined member's state. A repair that outlasts the response continues in the background.</summary>
+    /// <summary>Repairs a quarantined member's state. A long repair continues in the background after this method returns.</summary>
     /// <param name="trusts">True to declare the member's own state correct, unless a majority disagrees.</param>
     public async ValueTask<MemberOutcome> RepairAsync(ServiceCall call, NodeId id, bool trusts)
     {
@@ -111,8 +110,8 @@ internal sealed class MemberService(NodeHost host, Permissions permissions, Serv
         return new MemberOutcome(outcome, members, MemberProblems.Of(outcome, members));
     }
 
-    /// <summary>Whether the request repeats one that was already carried out, so that the response is the existing member. A node may ask again after a
-    /// restart, or after an operator added it. An operator may ask again for a replacement that has not started yet.</summary>
+    /// <summary>True if the request repeats an earlier successful request. The response is then the existing member. A node may repeat its request after a
+    /// restart, or after an operator added it. An operator may repeat the request for a replacement that has not started yet.</summary>
     private static bool Repeats(NewMember added, Member? present, Configuration members, NodeId replaces)
     {
         if (present is null)
@@ -142,8 +141,8 @@ internal sealed class MemberService(NodeHost host, Permissions permissions, Serv
             return new MemberOutcome(outcome, Members, failed);
         }
 
-        // The leader has made the change. A read makes sure that this node shows it too. A leader that removed itself already shows the change, and can no
-        // longer confirm a read.
+        // The leader has applied the change. A linearizable read ensures that this node has applied it too. Skip the read on a leader that removed itself: it
+        // has already applied the change, and can no longer confirm a read.
         bool isShown = change is RemoveMember && Replica.Status.AppliedConfiguration.WasRemoved(outcome.Member);
         Problem? unread = isShown || await Replica.ConfirmReadAsync(DeadlineOf(call)) == RefusalReason.None
             ? null

@@ -15,7 +15,7 @@ internal sealed record MemoryUsage(long ResidentBytes, long LimitBytes, (string 
 internal sealed class MemoryService(NodeHost host, WatchService watches)
 {
     /// <summary>Measures the node's memory by part.</summary>
-    /// <param name="bodyBytes">Bodies of HTTP requests that are arriving.</param>
+    /// <param name="bodyBytes">The total size of the request bodies that are still arriving.</param>
     public MemoryUsage Measure(long bodyBytes)
     {
         (MemoryBudget budget, Replica replica) = (host.Budget, host.StartedReplica);

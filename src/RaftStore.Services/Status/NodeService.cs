@@ -9,7 +9,7 @@ using RaftStore.Raft.Membership;
 
 namespace RaftStore.Services.Status;
 
-/// <summary>What the APIs may know about this node: its identity, its status and its lifecycle. Thread-safe.</summary>
+/// <summary>Exposes this node's identity, status and lifecycle to the APIs. Thread-safe.</summary>
 internal sealed class NodeService(NodeHost host, ServerSettings settings)
 {
     /// <summary>How long a node that has a leader may take to catch up, in milliseconds. After that, clients get errors instead of waiting.</summary>
@@ -67,7 +67,7 @@ internal sealed class NodeService(NodeHost host, ServerSettings settings)
     /// <summary>True once the node is a member of a cluster and has loaded its data.</summary>
     public bool IsStarted => host.Replica is not null;
 
-    /// <summary>True once the node has caught up, or has found that there is no leader. It can serve stale reads then.</summary>
+    /// <summary>True once the node has caught up, or has found that there is no leader. The node can then serve stale reads.</summary>
     public bool IsServing => _serving.Task.IsCompleted;
 
     /// <summary>The node's latest status. Needs <see cref="IsStarted"/>.</summary>
@@ -82,8 +82,8 @@ internal sealed class NodeService(NodeHost host, ServerSettings settings)
     /// <summary>Counters for metrics. Needs <see cref="IsStarted"/>.</summary>
     public NodeCounters Counters => host.StartedReplica.Counters;
 
-    /// <summary>The latest applied state, for revisions, sizes and hashes; null before the start and while a snapshot loads. It checks no
-    /// permissions.</summary>
+    /// <summary>The latest applied state; null before the node starts and while a snapshot loads. This view checks no permissions, so use it only for
+    /// revisions, sizes and hashes.</summary>
     public KvView? View => host.Replica?.View;
 
     /// <summary>Waits until this node has applied everything that the cluster has committed. Needs <see cref="IsStarted"/>.</summary>

@@ -3,15 +3,15 @@ using RaftStore.Node.Watches;
 
 namespace RaftStore.Services.Watches;
 
-/// <summary>All watches that share one query. The group keeps a message until every watch has read it, so that each change is looked up and encoded once,
-/// however many watches report it. A watch that falls too far behind reads history. Thread-safe.</summary>
+/// <summary>All watches that share one query. The group keeps a message until every watch has read it. So each change is looked up and encoded only once for
+/// all the watches. A watch that falls too far behind reads from history instead. Thread-safe.</summary>
 /// <param name="after">The group has every message after this revision.</param>
 internal sealed class WatchGroup(WatchQuery query, long after)
 {
-    /// <summary>The bytes of messages that are always kept for a slow watch (at least one message). The hub decides whether more are kept.</summary>
+    /// <summary>How many bytes of messages (at least one message) are always kept for a slow watch. The hub decides whether to keep more.</summary>
     private const long GuaranteedBytes = 64 << 10;
 
-    /// <summary>About how many bytes of messages a watch takes at a time.</summary>
+    /// <summary>About how many bytes of messages a watch reads at a time.</summary>
     private const long ReadBytes = 1 << 20;
 
     /// <summary>The watches that have read every message. This list is also the lock for all fields, to keep an idle watch small.</summary>
@@ -99,7 +99,7 @@ internal sealed class WatchGroup(WatchQuery query, long after)
     }
 
     /// <summary>Finds the messages after a watch's revision.</summary>
-    /// <param name="hasAll">True if no later message is left. The next published message then wakes the watch.</param>
+    /// <param name="hasAll">True if the watch has now read all messages. The next published message then wakes the watch.</param>
     /// <returns>False if some of the messages were already discarded.</returns>
     public bool TryRead(LinkedListNode<WatchStream> member, List<WatchMessage> into, out bool hasAll)
     {
@@ -129,7 +129,7 @@ internal sealed class WatchGroup(WatchQuery query, long after)
         }
     }
 
-    /// <summary>True if the group is certain to have no message after revision <c>after</c> up to revision <c>upTo</c>.</summary>
+    /// <summary>True if the group is known to have no messages in the revision range (<c>after</c>, <c>upTo</c>].</summary>
     public bool HasNone(long after, long upTo)
     {
         lock (_caughtUp)

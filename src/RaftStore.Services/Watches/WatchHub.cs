@@ -4,21 +4,21 @@ using RaftStore.Node.Watches;
 
 namespace RaftStore.Services.Watches;
 
-/// <summary>Why a node's watches get no changes.</summary>
+/// <summary>The reason why a node's watches receive no changes.</summary>
 internal enum WatchStall
 {
-    /// <summary>The watches get their changes.</summary>
+    /// <summary>The watches are not stalled.</summary>
     None,
 
     /// <summary>The node has no leader.</summary>
     NoLeader,
 
-    /// <summary>The node has a leader, but does not keep up: its disk hangs, or its state is wrong.</summary>
+    /// <summary>The node has a leader but is falling behind, because its disk hangs or its state is corrupt.</summary>
     Behind,
 }
 
-/// <summary>Reads each new change of the store while there are watches, and passes it to the groups that watch its key. Thread-safe.</summary>
-/// <param name="maxStalenessMs">Watches stall once the node's state may be older than this.</param>
+/// <summary>Dispatches each new change in the store to the groups that watch the changed key. Runs only while there are watches. Thread-safe.</summary>
+/// <param name="maxStalenessMs">Watches count as stalled if the node's state may be older than this.</param>
 internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
 {
     /// <summary>How often the hub checks the node's condition, and whether there are still any watches, in milliseconds.</summary>
@@ -27,8 +27,8 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     /// <summary>The wait before a retry if the node has no state to read, in milliseconds.</summary>
     public const int RetryMs = 100;
 
-    /// <summary>The hub batches changes for one millisecond per this many notified watches. Waking a watch and sending to it takes about 20 µs, and further
-    /// changes cost little more. So even a thousand watches on busy keys use only a tenth of a processor.</summary>
+    /// <summary>The hub waits 1 ms per this many notified watches, to batch changes. Waking a watch and sending to it takes about 20 µs, and additional changes
+    /// cost little. So even a thousand watches on busy keys use only a tenth of a processor.</summary>
     private const int WatchesPerMs = 5;
 
     /// <summary>The longest time for which the hub batches changes, in milliseconds.</summary>
@@ -49,11 +49,11 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     private readonly Dictionary<WatchGroup, WatchMessage?> _open = [];
     private readonly HashSet<WatchGroup> _told = [];
 
-    /// <summary>The groups with more unread messages than they are guaranteed, in the order in which they fell behind.</summary>
+    /// <summary>The groups whose unread messages exceed the guaranteed size, in the order in which they fell behind.</summary>
     private readonly OrderedDictionary<WatchGroup, bool> _backlogged = [];
 
-    /// <summary>The total unread bytes that backlogged groups may hold. It keeps a burst of large values from forcing a watch to read history, which may be
-    /// compacted.</summary>
+    /// <summary>The limit on the total unread bytes of backlogged groups. Without a backlog, a burst of large values would force a watch to read from history,
+    /// which may already be compacted.</summary>
     private readonly long _maxBacklogBytes = host.Budget.WatchBacklogBytes;
 
     /// <summary>An upper bound on the unread bytes of all backlogged groups.</summary>
@@ -71,13 +71,13 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     private volatile WatchStall _stall;
     private volatile int _stalls;
 
-    /// <summary>The stall that the last two checks both found. One check is not enough: a node that has just found its leader needs time to catch up.</summary>
+    /// <summary>The stall found by two consecutive checks. One check is not enough: a node that has just found its leader needs time to catch up.</summary>
     public WatchStall Stall => _stall;
 
     /// <summary>How many checks have found a stall.</summary>
     public int Stalls => _stalls;
 
-    /// <summary>The groups have every change up to this revision.</summary>
+    /// <summary>The revision up to which all changes have been dispatched to the groups.</summary>
     public long Seen => Volatile.Read(ref _seen);
 
     /// <summary>About how many bytes of messages wait for slow watches.</summary>
@@ -211,8 +211,8 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     {
         if (_seen + 1 < reader.FirstChange)
         {
-            // This node has loaded a snapshot, and the history before the snapshot is gone. Restart the groups before advancing _seen, so that a watch that
-            // reads in between does not mistake the gap for a period without changes.
+            // This node has loaded a snapshot, so the earlier history is gone. Restart the groups before advancing _seen. Otherwise a watch that reads between
+            // the two steps would mistake the gap for a period without changes.
             _index.ForEach(group => group.Restart(reader.FirstChange - 1));
             Volatile.Write(ref _seen, reader.FirstChange - 1);
         }

@@ -3,8 +3,8 @@ using RaftStore.Node.Watches;
 namespace RaftStore.Services.Watches;
 
 /// <summary>Finds the groups that watch a changed key, in O(log n) per group found. Not thread-safe.</summary>
-/// <remarks>An interval tree: groups are ordered by the start of their keys, and each node knows the furthest end below it. Random priorities keep it balanced
-/// (a treap), whatever clients ask for.</remarks>
+/// <remarks>This is an interval tree: groups are ordered by range start, and each node stores the highest range end in its subtree. Random priorities keep the
+/// tree balanced (a treap), whichever ranges clients watch.</remarks>
 internal sealed class WatchIndex
 {
     private Node? _root;
@@ -12,7 +12,7 @@ internal sealed class WatchIndex
     /// <summary>True if there is no group.</summary>
     public bool IsEmpty => _root is null;
 
-    /// <summary>The group with a query, or null.</summary>
+    /// <summary>The group for the given query, or null.</summary>
     public WatchGroup? Get(WatchQuery query)
     {
         Node? node = _root;
@@ -88,7 +88,7 @@ internal sealed class WatchIndex
 
     private sealed class Node(WatchGroup group)
     {
-        /// <summary>The query in this subtree whose keys end last.</summary>
+        /// <summary>The query with the highest range end in this subtree.</summary>
         private WatchQuery _furthest = group.Query;
 
         public WatchGroup Group => group;

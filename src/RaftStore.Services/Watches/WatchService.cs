@@ -11,7 +11,7 @@ internal sealed class WatchService(NodeHost host, KvService store, ClientLimits 
 {
     private readonly WatchHub _hub = new(host, maxStalenessMs: 2L * settings.MaxElectionTimeoutMs);
 
-    /// <summary>The memory of new changes that wait for slow watches, in bytes.</summary>
+    /// <summary>The size of the changes that are buffered for slow watches, in bytes.</summary>
     public long BacklogBytes => _hub.BacklogBytes;
 
     /// <summary>Begins a watch.</summary>

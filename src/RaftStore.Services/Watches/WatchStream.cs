@@ -6,7 +6,7 @@ using RaftStore.Services.Auth;
 
 namespace RaftStore.Services.Watches;
 
-/// <summary>One watch, for any API: every change of its keys, once and in order. One caller at a time; dispose of it at the end.</summary>
+/// <summary>One watch, for any API. Returns each change to the watched keys once, in order. Use it from one caller at a time, and dispose of it.</summary>
 internal sealed class WatchStream : IDisposable
 {
     /// <summary>How often a watch that starts at a future revision checks whether a revision bump has skipped its start revision.</summary>
@@ -28,14 +28,14 @@ internal sealed class WatchStream : IDisposable
     private long _quietUpTo;
     private bool _isCancelled;
 
-    // The memory permit for the messages from history that the caller holds or is about to get.
+    // The memory permit for the messages read from history. It covers the messages that the caller holds or is about to receive.
     private MemoryLimiter.Permit? _permit;
 
     /// <summary>Begins a watch.</summary>
-    /// <param name="after">Reports the changes after this revision.</param>
+    /// <param name="after">The watch reports the changes after this revision.</param>
     /// <param name="view">The node's latest state.</param>
-    /// <param name="caller">The caller, which may read these keys now. The stream ends if it loses that permission.</param>
-    /// <param name="permit">The watch's permit from its client's limit.</param>
+    /// <param name="caller">The caller, who must have permission to read the keys. The stream ends if the caller loses that permission.</param>
+    /// <param name="permit">The permit that counts this watch against the client's limit.</param>
     public WatchStream(NodeHost host, WatchHub hub, WatchQuery query, long after, KvView view, Caller caller, IDisposable permit)
     {
         _caller = caller;
@@ -59,14 +59,13 @@ internal sealed class WatchStream : IDisposable
     /// <summary>Everything up to this revision has been returned by <see cref="ReadAsync"/>.</summary>
     public long Revision { get; private set; }
 
-    /// <summary>How much memory the messages of one read from history may take, in bytes, unless one revision needs more.</summary>
+    /// <summary>The memory limit for one read from history, in bytes. A single revision may exceed the limit.</summary>
     public long PieceBytes { get; set; } = WatchHistory.PieceBytes;
 
     /// <summary>Watches with the same owner share one part of the memory budget. If null, this watch is its own owner.</summary>
     public object? MemoryOwner { get; set; }
 
-    /// <summary>The first revision at which a new watch can start, if the next changes are compacted or do not fit into the memory budget. Otherwise
-    /// 0.</summary>
+    /// <summary>Normally 0. If the next changes are compacted or exceed the memory budget, this is the first revision at which a new watch can start.</summary>
     public long ResumeAt { get; private set; }
 
     /// <summary>False if the watch keeps waiting on a node without a leader, as etcd's watches do.</summary>
@@ -149,7 +148,7 @@ internal sealed class WatchStream : IDisposable
         _watchPermit.Dispose();
     }
 
-    /// <summary>How far the revision is ahead of the applied index. An entry creates at most one revision, so only a revision bump raises this.</summary>
+    /// <summary>How far the revision is ahead of the applied index. An entry creates at most one revision, so only a revision bump raises the lead.</summary>
     private static long RevisionLead(KvView view) => view.Revision - view.AppliedIndex;
 
     private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -164,7 +163,7 @@ internal sealed class WatchStream : IDisposable
     {
         neededBytes = 0;
 
-        // Read Seen before the group: a message that is published in between is then either found now or wakes this watch.
+        // Read Seen before reading the group. A message published between the two reads is then either found now or wakes this watch.
         retryMs = _isInFuture ? FutureCheckIntervalMs : int.MaxValue;
         long seen = _hub.Seen;
         bool isInGroup = _group.TryRead(_member, into, out bool hasAll);
@@ -188,7 +187,7 @@ internal sealed class WatchStream : IDisposable
             return into.Count > 0;
         }
 
-        // Skip the revisions that had no changes for this watch, because history may no longer reach back to the last read.
+        // Skip the revisions that had no changes for this watch, because those revisions may already be compacted.
         Revision = Math.Max(Revision, Volatile.Read(ref _quietUpTo));
         Replica replica = _host.StartedReplica;
         using KvReader? reader = replica.OpenReader();

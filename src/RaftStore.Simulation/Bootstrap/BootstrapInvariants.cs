@@ -7,7 +7,7 @@ namespace RaftStore.Simulation.Bootstrap;
 /// <summary>Invariants of machines that bootstrap a cluster and know only a DNS name and the number of initial members.</summary>
 internal sealed class BootstrapInvariants(World world)
 {
-    /// <summary>How long a node certainly remembers a silent machine, in microseconds. It is half the real limit, because clocks may run fast.</summary>
+    /// <summary>How long a node is sure to remember a silent machine, in microseconds. This is half the real limit, because clocks may run fast.</summary>
     private const long RememberedUs = PeerDiscovery.ForgottenAfterMs * 1000 / 2;
 
     private readonly SortedDictionary<string, NodeIdentity> _durable = new(StringComparer.Ordinal);
@@ -32,7 +32,7 @@ internal sealed class BootstrapInvariants(World world)
     public void Joins(BootstrappingNode node)
         => Require.That(!_durable.ContainsKey(node.Name), $"{node.Name} asks to join, although its disk says that it is founding a cluster");
 
-    /// <summary>Checks the identity that is durable on a machine's disk against the identity that was there before.</summary>
+    /// <summary>Checks a machine's durable identity against its previous durable identity.</summary>
     public void Found(BootstrappingNode node, NodeIdentity? identity)
     {
         NodeIdentity? before = _durable.GetValueOrDefault(node.Name);
@@ -56,7 +56,7 @@ internal sealed class BootstrapInvariants(World world)
         }
     }
 
-    /// <summary>Whether a cluster was ever formed on the disks of a majority of its initial members.</summary>
+    /// <summary>Whether a majority of the cluster's initial members ever recorded on disk that the cluster is formed.</summary>
     public bool HasMajority(ClusterId cluster) => _formed.TryGetValue(cluster.Value, out Bootstrapped? founded) && founded.HasMajority;
 
     private void CheckList(BootstrappingNode node, NodeIdentity identity)
@@ -93,7 +93,7 @@ internal sealed class BootstrapInvariants(World world)
         }
     }
 
-    // Two clusters may be bootstrapped only if no initial member of either cluster could have known of the other cluster's members.
+    // Two clusters may bootstrap only if their initial members could not have known about each other.
     private void CheckApart(Bootstrapped one, Bootstrapped other)
     {
         Require.That(

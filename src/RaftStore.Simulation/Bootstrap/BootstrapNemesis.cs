@@ -4,7 +4,7 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Bootstrap;
 
-/// <summary>Crashes machines that have no cluster yet, wipes their disks, and cuts the links between them, until the bootstrap is healed.</summary>
+/// <summary>Crashes machines that have no cluster yet, wipes their disks, and cuts the links between them, until the bootstrap faults end.</summary>
 internal sealed class BootstrapNemesis(World world, SimulatedBootstrap bootstrap, DiscoveryFaults faults, SimulatedNetwork network)
 {
     private const long MaxCutUs = 4_000_000;
@@ -28,7 +28,7 @@ internal sealed class BootstrapNemesis(World world, SimulatedBootstrap bootstrap
         Every(faults.WipeEveryMs, () => Wipe(Any()));
     }
 
-    /// <summary>Called when a machine has advanced in its bootstrap. Faults can now hit states that last only a moment.</summary>
+    /// <summary>Called when a machine has advanced in its bootstrap, so that faults can target short-lived states.</summary>
     public void Aim(BootstrappingNode node)
     {
         if (bootstrap.IsHealed)

@@ -6,13 +6,13 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Bootstrap;
 
-/// <summary>Answers non-members on a machine's peer port, with the product's own handshake, probe and bootstrap messages. A request or a response consists of a
-/// length, the handshake message, and the rest.</summary>
+/// <summary>Responds to non-members on a machine's peer port, with the product's own handshake, probe and bootstrap messages. A request or a response consists
+/// of a length, the handshake message, and an optional payload.</summary>
 /// <param name="self">The machine's identity.</param>
 /// <param name="state">The machine's bootstrap state.</param>
 internal sealed class BootstrapResponder(PeerIdentity self, BootstrapState state)
 {
-    /// <summary>Answers other initial members; null while this machine is not bootstrapping.</summary>
+    /// <summary>Responds to other initial members; null while this machine is not bootstrapping.</summary>
     public BootstrapProtocol? Formation { get; set; }
 
     /// <summary>Builds a probe request, which asks for a node's identity.</summary>
@@ -63,7 +63,7 @@ internal sealed class BootstrapResponder(PeerIdentity self, BootstrapState state
     /// <param name="member">The machine's identity as a member; null if it is not a member yet.</param>
     /// <param name="members">The configuration that the machine has applied, if it is a member.</param>
     /// <param name="nowMs">The machine's monotonic time.</param>
-    /// <param name="take">Receives an initial member's message; returns false if that ended the process.</param>
+    /// <param name="take">Receives an initial member's message; returns false if handling the message ended the process.</param>
     public byte[]? Answer(byte[] request, PeerIdentity? member, Configuration? members, long nowMs, Func<BootstrapStatus, bool> take)
     {
         HandshakeRequest hello = ProtobufMessages.TryParse<HandshakeRequest>(Unpack(request, out byte[] rest))

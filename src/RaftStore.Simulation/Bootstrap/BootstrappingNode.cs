@@ -9,15 +9,15 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Bootstrap;
 
-/// <summary>A machine that starts with an empty disk and knows only a DNS name and the number of initial members, until it belongs to a cluster. It runs the
-/// product's own discovery and bootstrap, as a server does.</summary>
+/// <summary>A machine that does not belong to a cluster yet. It starts with an empty disk, and knows only a DNS name and the number of initial members. It runs
+/// the product's own discovery and bootstrap, as a server does.</summary>
 internal sealed class BootstrappingNode
 {
     /// <summary>The time between two search rounds, in microseconds.</summary>
     private const long MinPauseUs = 500_000;
     private const long MaxPauseUs = 1_000_000;
 
-    /// <summary>How long one node may take to answer, in microseconds.</summary>
+    /// <summary>The timeout for one node's response, in microseconds.</summary>
     private const long ResponseTimeoutUs = 2_000_000;
 
     /// <summary>The time between status exchanges with an initial member, in microseconds. After a change, <c>MaxChangedUs</c> applies.</summary>
@@ -120,14 +120,14 @@ internal sealed class BootstrappingNode
         _world.Trace.Print($"{Name} has an empty disk: {why}");
     }
 
-    /// <summary>Replaces the machine by one with the same name and address and an empty disk. The old disk and its member id are lost.</summary>
+    /// <summary>Replaces the machine with an empty machine of the same name and address. The old disk and its member id are lost.</summary>
     public void Replace(SimulatedMachine machine)
     {
         Wipe("it was lost while the others founded a cluster");
         Machine = machine;
     }
 
-    /// <summary>The machine has the cluster's identity, and runs as a member from now on.</summary>
+    /// <summary>Gives the machine its cluster identity. The machine runs as a member from now on.</summary>
     public void Admit(NodeIdentity identity)
     {
         End();
@@ -135,7 +135,7 @@ internal sealed class BootstrappingNode
         _world.AddInitialMember(Machine, identity);
     }
 
-    /// <summary>Answers a request to this machine.</summary>
+    /// <summary>Responds to a request to this machine.</summary>
     public byte[]? Answer(byte[] request)
     {
         if (!IsUp || _responder is not { } responder)
@@ -329,7 +329,7 @@ internal sealed class BootstrappingNode
         }));
     }
 
-    // Handles another initial member's status. Returns false if that ended the process.
+    // Handles another initial member's status. Returns false if handling the status ended the process.
     private bool Take(BootstrapStatus status)
     {
         int incarnation = Incarnation;

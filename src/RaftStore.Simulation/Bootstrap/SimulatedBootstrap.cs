@@ -9,15 +9,16 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Bootstrap;
 
-/// <summary>Bootstraps a run's cluster by discovery: machines with empty disks find each other through a name, some of them bootstrap a cluster, and the others
-/// join. The rest of the run begins once a majority of the initial members is formed; the remaining machines continue in parallel.</summary>
+/// <summary>Bootstraps a run's cluster by DNS discovery. Machines with empty disks find each other; some become initial members, and the others join. The rest
+/// of the run begins once a majority of the initial members is formed. The remaining machines keep bootstrapping or joining meanwhile.</summary>
 internal sealed class SimulatedBootstrap
 {
     /// <summary>The time limit for forming a cluster once all faults have ended, in microseconds. A few rounds of one second are normally enough. The limit is
     /// longer because two conflicting member lists may be on disk, and an operator must then abandon both.</summary>
     private const long MaxHealedUs = 45_000_000;
 
-    /// <summary>How often operators check on stuck machines, and how long they wait before the first time, in microseconds.</summary>
+    /// <summary>How often the operator checks for stuck machines, in microseconds. The operator acts no earlier than <c>StuckUs</c> after the faults
+    /// end.</summary>
     private const long LookUs = 5_000_000;
     private const long StuckUs = 20_000_000;
 
@@ -55,7 +56,7 @@ internal sealed class SimulatedBootstrap
 
     public IReadOnlyList<BootstrappingNode> Nodes => _nodes;
 
-    /// <summary>Every machine that answers now or will soon. DNS should list these.</summary>
+    /// <summary>Every machine that is running or will run soon. DNS should list these machines.</summary>
     public IEnumerable<SimulatedMachine> Present
         => _world.Machines.Where(machine => machine.MayRun || _nodes.Exists(node => node.Machine == machine && !node.IsOver));
 
@@ -64,7 +65,7 @@ internal sealed class SimulatedBootstrap
     /// <summary>True once there is a cluster.</summary>
     public bool IsBootstrapped { get; private set; }
 
-    /// <summary>True once nothing hinders the bootstrap any more.</summary>
+    /// <summary>True once all bootstrap faults have ended.</summary>
     public bool IsHealed { get; private set; }
 
     /// <summary>True once every machine is, or was, a member of the cluster.</summary>
@@ -150,8 +151,8 @@ internal sealed class SimulatedBootstrap
     public void Joined(SimulatedMachine machine)
         => _world.Coverage.Hit("machine joined by discovery", _nodes.Exists(node => node.Machine == machine) ? 1 : 0);
 
-    /// <summary>Called when a machine has durably recorded that its cluster is formed. The machine starts to run as a member once a majority has recorded the
-    /// same, which may be a moment later than a real server would start.</summary>
+    /// <summary>Called when a machine has durably recorded that its cluster is formed. The machine starts as a member once a majority has recorded the same. A
+    /// real server might start slightly earlier.</summary>
     public void Formed(BootstrappingNode node, NodeIdentity identity)
     {
         if (IsBootstrapped)
@@ -170,7 +171,7 @@ internal sealed class SimulatedBootstrap
         }
     }
 
-    /// <summary>A machine stopped because its disk does not match a formed cluster. An operator looks at it and restarts it with an empty disk.</summary>
+    /// <summary>Called when a machine has stopped because its disk does not match a formed cluster. An operator restarts it with an empty disk.</summary>
     public void Refused(BootstrappingNode node)
     {
         _world.Coverage.Hit("founder without its disk refused");
@@ -244,7 +245,7 @@ internal sealed class SimulatedBootstrap
         return node.Answer(request);
     }
 
-    // Returns the responder with which a running member answers probes, and initial members that missed the bootstrap.
+    // Returns a running member's responder, which handles probes and the requests of initial members that missed the bootstrap.
     private BootstrapResponder ResponderOf(SimulatedMachine machine, NodeIdentity identity)
     {
         if (_responders.TryGetValue(machine.Number, out (int Incarnation, BootstrapResponder Responder) front) && front.Incarnation == machine.Incarnation)
@@ -270,7 +271,7 @@ internal sealed class SimulatedBootstrap
         return responder;
     }
 
-    // Acts as the discovery documentation tells operators to: if a bootstrap cannot finish, wipes every disk that took part in it.
+    // Simulates an operator who follows the discovery documentation: if a bootstrap cannot finish, wipes every disk that took part.
     private void Look()
     {
         foreach (BootstrappingNode node in _nodes.Where(node => !node.IsOver && !node.Joins))

@@ -3,8 +3,8 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Bootstrap;
 
-/// <summary>Simulates DNS for the machines: a single name that should return every machine. While bootstrap faults are active, responses lack some machines,
-/// include wrong ones, come late or do not come at all.</summary>
+/// <summary>Simulates DNS for the machines: a single name that should return every machine. While bootstrap faults are active, responses may omit machines,
+/// include wrong addresses, arrive late or be lost.</summary>
 internal sealed class SimulatedDns(World world, SimulatedBootstrap bootstrap, DiscoveryFaults faults)
 {
     private const string Moved = "moved-";
@@ -20,7 +20,7 @@ internal sealed class SimulatedDns(World world, SimulatedBootstrap bootstrap, Di
 
     /// <summary>Looks up the name; the response comes later.</summary>
     /// <param name="caller">The machine that asks.</param>
-    /// <param name="onResponse">Receives the addresses, and the reason if there are none.</param>
+    /// <param name="onResponse">Receives the addresses, and an error message if there are no addresses.</param>
     public void Ask(BootstrappingNode caller, Action<string[], string> onResponse)
     {
         bool showsHalf = faults.NameShowsHalves && !IsRight;
@@ -49,10 +49,10 @@ internal sealed class SimulatedDns(World world, SimulatedBootstrap bootstrap, Di
         return world.Machines.LastOrDefault(machine => machine.Address == address);
     }
 
-    /// <summary>True if something other than a node answers at the given address.</summary>
+    /// <summary>True if something other than a node responds at the given address.</summary>
     public static bool IsForeign(string address) => address.StartsWith(ForeignAddress, StringComparison.Ordinal);
 
-    // A replacement machine is in the same half as the one it replaces.
+    // A replacement machine is in the same half of a split DNS as the machine that it replaces.
     private bool InFirstHalf(SimulatedMachine machine) => new RandomStream(world.Seed, $"half of {machine.Name}").OneIn(2);
 
     private (string[] Shown, string Trouble) Spoil(string[] right)

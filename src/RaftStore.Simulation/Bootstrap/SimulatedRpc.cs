@@ -6,10 +6,10 @@ using RaftStore.Simulation.Time;
 namespace RaftStore.Simulation.Bootstrap;
 
 /// <summary>Carries requests and responses between machines that may not have an id yet. Each exchange is a short connection over a separate simulated network,
-/// which is as unreliable as the run's own. Machines are identified by their numbers.</summary>
+/// which is as unreliable as the main network. Machines are identified by their numbers.</summary>
 internal sealed class SimulatedRpc
 {
-    /// <summary>How long until a lost part of a connection is sent again, in microseconds, as TCP does.</summary>
+    /// <summary>The TCP retransmission delay after a lost packet, in microseconds.</summary>
     private const long RetransmitUs = 300_000;
 
     /// <summary>The longest time until a refused connection is noticed, in microseconds.</summary>
@@ -23,7 +23,7 @@ internal sealed class SimulatedRpc
 
     /// <summary>Creates the network.</summary>
     /// <param name="world">The simulated world.</param>
-    /// <param name="serve">Answers a request at a machine, given the caller and its incarnation; null for no response.</param>
+    /// <param name="serve">Handles a request on a machine, given the caller and its incarnation. Returns null for no response.</param>
     public SimulatedRpc(World world, Func<BootstrappingNode, int, SimulatedMachine, byte[], byte[]?> serve)
     {
         _world = world;

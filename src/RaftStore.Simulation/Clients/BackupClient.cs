@@ -79,7 +79,7 @@ internal sealed class BackupClient
         }
     }
 
-    /// <summary>Called when the machine has stopped, so that no response will come.</summary>
+    /// <summary>Called when the machine has stopped and will not respond.</summary>
     public void MachineEnded(SimulatedMachine machine)
     {
         if (machine == _machine)

@@ -6,8 +6,7 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Clients;
 
-/// <summary>Checks that a complete backup restores exactly the revision it was taken at, and that a backup is refused if it is truncated or has a single
-/// changed byte.</summary>
+/// <summary>Checks that a complete backup restores exactly its revision, and that a backup is rejected if it is truncated or any byte has changed.</summary>
 internal sealed class BackupInvariants(World world, Workload workload, RandomStream random)
 {
     private const string Path = "/backup/file.snap";
@@ -15,7 +14,7 @@ internal sealed class BackupInvariants(World world, Workload workload, RandomStr
 
     /// <summary>Called when a backup stream was completed.</summary>
     /// <param name="named">The captured state; its revision was sent with the stream.</param>
-    /// <param name="begun">The highest revision known before the request; 0 if the backup may be older.</param>
+    /// <param name="begun">The highest revision known before the request; 0 if a stale backup is allowed.</param>
     public void Check(byte[] stream, KvView named, long begun)
     {
         SimulatedDisk disk = DiskWith(stream);

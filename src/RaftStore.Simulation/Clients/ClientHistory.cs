@@ -6,8 +6,8 @@ using RaftStore.Verification.Operations;
 
 namespace RaftStore.Simulation.Clients;
 
-/// <summary>I11: records every client request and its outcome, to search for a single order that explains all responses. Requests with an unknown outcome may
-/// have taken effect or not.</summary>
+/// <summary>I11: records every client request and its outcome for the linearizability check. Requests with an unknown outcome may or may not have taken
+/// effect.</summary>
 internal sealed class ClientHistory(World world)
 {
     /// <summary>The prefix of all keys in this history. No other key starts with this prefix.</summary>
@@ -20,12 +20,12 @@ internal sealed class ClientHistory(World world)
     private readonly List<Operation> _operations = [];
     private long _clock;
 
-    /// <summary>The virtual time in microseconds, slightly later at each call, so that the order of events stays visible.</summary>
+    /// <summary>The virtual time in microseconds. Each call returns a higher value, so that timestamps preserve the order of events.</summary>
     public long Now() => _clock = Math.Max(_clock + 1, world.Events.NowUs);
 
-    /// <summary>Records that a read was answered.</summary>
+    /// <summary>Records a completed read.</summary>
     /// <param name="atRevision">The revision that was read; -1 for the newest.</param>
-    /// <param name="newest">The newest revision when the read was answered; -1 if the node was allowed to be behind.</param>
+    /// <param name="newest">The newest revision when the read completed; -1 if a stale read was allowed.</param>
     public void Read(int client, long sentAt, string key, KvItem? item, long atRevision, long newest) => _operations.Add(new Operation
     {
         Client = client,
@@ -40,7 +40,7 @@ internal sealed class ClientHistory(World world)
         AtRevision = atRevision,
     });
 
-    /// <summary>Records that a write was answered: it was done, its condition failed, or there was nothing to delete.</summary>
+    /// <summary>Records a completed write: it was applied, its condition failed, or there was nothing to delete.</summary>
     public void Written(int client, long sentAt, SimulatedRequest request, KvResult result)
     {
         bool isDone = result.Status == KvStatus.Done;
@@ -57,7 +57,7 @@ internal sealed class ClientHistory(World world)
     /// <summary>Records that the outcome of a write is unknown.</summary>
     public void Unknown(int client, long sentAt, SimulatedRequest request) => _operations.Add(Begun(client, sentAt, request));
 
-    /// <summary>Searches for an order that explains all responses.</summary>
+    /// <summary>Checks that the history is linearizable.</summary>
     public void Check()
     {
         CheckResult result = LinearizabilityChecker.Check(_operations, Options);

@@ -24,7 +24,7 @@ internal sealed class Coordination(World world)
     private long _fencedWith;
     private long _ids;
 
-    /// <summary>Only some seeds nest transactions. The seeds of regression tests do not, so their runs stay the same.</summary>
+    /// <summary>Only some seeds nest transactions. The regression test seeds are excluded, so that their runs do not change.</summary>
     private bool NestsTransactions => world.Seed % 14 == 9;
 
     /// <summary>Draws a client's next request.</summary>
@@ -178,14 +178,14 @@ internal sealed class Coordination(World world)
 
         public long TtlMs { get; set; }
 
-        /// <summary>When the last answered renewal was sent.</summary>
+        /// <summary>When the last acknowledged renewal was sent.</summary>
         public long RenewedUs { get; set; }
 
         public long SentUs { get; set; }
 
         public long Token { get; set; }
 
-        /// <summary>The highest fencing token of any write that had succeeded when this client sent its request.</summary>
+        /// <summary>The highest fencing token among the writes that succeeded before this client sent its request.</summary>
         public long FencedBefore { get; set; }
     }
 }

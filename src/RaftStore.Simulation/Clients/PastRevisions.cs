@@ -4,13 +4,13 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Clients;
 
-/// <summary>The values that clients read at revisions, past and present. A revision never changes, so every later read of it, on any machine, must return
-/// the same. Values that nobody wrote are ignored.</summary>
+/// <summary>Records the values that clients read at each revision. A revision never changes, so every later read at that revision must return the same value on
+/// any machine. Values corrupted by a fault are ignored.</summary>
 internal sealed class PastRevisions
 {
     private readonly Dictionary<(string Key, long Revision), (long ModRevision, string? Value)> _seen = [];
 
-    /// <summary>Reads a key at a revision that the view can read, and compares it with all earlier reads.</summary>
+    /// <summary>Reads a key at a revision that is available in the view, and compares the value with all earlier reads.</summary>
     public void Read(KvView view, string key, long revision)
     {
         using KvReader reader = view.OpenReader();

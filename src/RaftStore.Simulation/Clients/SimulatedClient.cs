@@ -36,7 +36,7 @@ internal sealed class SimulatedClient
     /// <summary>Set when only the last write and the last read remain.</summary>
     public bool IsFinishing { get; set; }
 
-    /// <summary>True once the client's last write and last read have been answered.</summary>
+    /// <summary>True once the client's last write and last read have completed.</summary>
     public bool IsFinished => _finalResponses >= 2;
 
     /// <summary>Schedules the next request.</summary>
@@ -49,7 +49,7 @@ internal sealed class SimulatedClient
         }
     }
 
-    /// <summary>Handles the response to the open request, if it has arrived.</summary>
+    /// <summary>Handles the response to the pending request, if it has arrived.</summary>
     /// <returns>True if the response had arrived, so that the client no longer waits.</returns>
     public bool TakeResponse()
     {
@@ -65,7 +65,7 @@ internal sealed class SimulatedClient
         return true;
     }
 
-    /// <summary>Called when the machine that the client is waiting for has stopped, so that no response will come.</summary>
+    /// <summary>Called when the machine with this client's pending request has stopped. No response will come.</summary>
     public void MachineEnded()
     {
         if (_request!.Command is not null)
@@ -127,7 +127,7 @@ internal sealed class SimulatedClient
         switch (request.Kind)
         {
             case RequestKind.ReadAtLeast:
-                // The response may be out of date, but never older than what this client has already seen anywhere.
+                // The response may be stale, but never older than any revision that this client has already seen.
                 Require.That(revision >= request.Revision, $"a read at revision {request.Revision} or later was answered at {revision}");
                 _begun = request.Revision;
                 _world.Coverage.Hit("read answered at its minimum revision");
@@ -212,7 +212,7 @@ internal sealed class SimulatedClient
         }
         else if (result.Status == KvStatus.ConditionFailed)
         {
-            // An item that fails a condition comes without its value. The linearizability check covers it.
+            // When a condition fails, the item is returned without its value. The linearizability check covers this case.
             if (result.Previous is null)
             {
                 NoteRead(request.Key!, null, result.Revision);

@@ -25,10 +25,10 @@ internal sealed class SimulatedWatcher
     private SimulatedMachine? _machine;
     private long _dueUs;
 
-    // Everything up to this revision was reported, or was said to be compacted.
+    // All changes up to this revision were delivered, or reported as compacted.
     private long _revision = 1;
 
-    /// <param name="number">Watcher 0 asks for everything; the others draw their filters.</param>
+    /// <param name="number">Watcher 0 watches all keys; the other watchers use random filters.</param>
     public SimulatedWatcher(World world, ClusterInvariants invariants, int number)
     {
         _world = world;

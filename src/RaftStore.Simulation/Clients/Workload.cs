@@ -43,7 +43,7 @@ internal sealed class Workload
     /// <summary>The responses that clients received.</summary>
     public AcknowledgedHistory History { get; } = new();
 
-    /// <summary>The same requests as a sequential history.</summary>
+    /// <summary>The same requests, recorded for the linearizability check.</summary>
     public ClientHistory Operations { get; }
 
     /// <summary>The requests about leases, locks and sessions.</summary>
@@ -52,17 +52,17 @@ internal sealed class Workload
     /// <summary>How the requests ended.</summary>
     public WorkloadCounts Counts { get; } = new();
 
-    /// <summary>True once every client has had one write and one read answered after the healing.</summary>
+    /// <summary>True once every client has completed one write and one read after the faults have ended.</summary>
     public bool IsFinished => _clients.TrueForAll(client => client.IsFinished);
 
-    /// <summary>The highest revision of any answered compaction request.</summary>
+    /// <summary>The highest revision of any acknowledged compaction.</summary>
     public long CompactedRevision { get; private set; }
 
     public static IEnumerable<string> AllKeys => Keys;
 
     public void Start()
     {
-        // If a rate is set, there are enough clients to keep it even while some wait for a machine that does not answer.
+        // If a request rate is set, use enough clients to sustain the rate while some are waiting for an unresponsive machine.
         int perMachine = _world.Profile.OperationsPerSecond == 0 ? ClientsPerMachine : 30 * ClientsPerMachine;
         for (int i = 0; i < _world.InitialMembers.Voters.Length * perMachine; i++)
         {
@@ -98,7 +98,7 @@ internal sealed class Workload
         waiting.ResponsesSeen = -1;
     }
 
-    /// <summary>Lets the watchers read. Then the clients that wait for the machine take their responses, in the order of their requests.</summary>
+    /// <summary>Lets the watchers read, then delivers the machine's responses to the waiting clients, in request order.</summary>
     public void AfterIteration(SimulatedMachine machine)
     {
         foreach (SimulatedWatcher watcher in _watchers)
@@ -111,7 +111,7 @@ internal sealed class Workload
             return;
         }
 
-        // Poll the clients only if the machine's response count has changed, or a new request was sent, which may have been answered at once.
+        // Poll the clients only if the machine's response count has changed or a new request was sent. A new request may complete at once.
         Waiting waiting = _waiting[machine.Number];
         long responses = machine.Replica!.ResponseCount;
         if (waiting.ResponsesSeen != responses)
@@ -131,7 +131,7 @@ internal sealed class Workload
         }
     }
 
-    /// <summary>Draws how long a client waits if it found no machine to ask, in microseconds.</summary>
+    /// <summary>Draws how long a client waits before a retry if no machine was available, in microseconds.</summary>
     public long DrawRetryUs() => _random.Between(0, MaxThinkUs);
 
     /// <summary>Draws when a client starts its next request, in microseconds.</summary>
@@ -195,7 +195,7 @@ internal sealed class Workload
     /// <summary>Records that a client has seen the given revision.</summary>
     public void Answered(long revision) => _newestRevision = Math.Max(_newestRevision, revision);
 
-    /// <summary>Records that a client was told that all revisions below the given one are compacted.</summary>
+    /// <summary>Records a response that reports all revisions below the given revision as compacted.</summary>
     public void Compacted(long revision) => CompactedRevision = Math.Max(CompactedRevision, revision);
 
     /// <summary>Checks that a read cannot see revisions that were compacted before the read began.</summary>
@@ -239,7 +239,7 @@ internal sealed class Workload
 
     private static string KeyName(int number) => Keys[number];
 
-    // Values of very different lengths, so that batches and snapshots vary.
+    // Value lengths vary widely, so that the sizes of batches and snapshots vary too.
     private string NextValue()
         => string.Create(CultureInfo.InvariantCulture, $"value{++_values}").PadRight(_random.OneIn(20) ? 2000 : 12 + _random.Below(80), '.');
 
@@ -248,7 +248,7 @@ internal sealed class Workload
     {
         public List<SimulatedClient> Clients { get; } = [];
 
-        /// <summary>How many responses the machine had sent at the last check; -1 if a client has asked since.</summary>
+        /// <summary>How many responses the machine had sent at the last check; -1 if a client has sent a request since then.</summary>
         public long ResponsesSeen { get; set; } = -1;
     }
 }

@@ -3,7 +3,7 @@ namespace RaftStore.Simulation.Clients;
 /// <summary>How the requests of a run ended.</summary>
 public sealed class WorkloadCounts
 {
-    /// <summary>Writes answered with a result.</summary>
+    /// <summary>Writes that returned a result.</summary>
     public int WritesApplied { get; internal set; }
 
     /// <summary>Writes that were certainly not applied.</summary>
@@ -12,7 +12,7 @@ public sealed class WorkloadCounts
     /// <summary>Writes with an unknown outcome.</summary>
     public int WritesUnknown { get; internal set; }
 
-    /// <summary>Reads answered.</summary>
+    /// <summary>Reads that returned a result.</summary>
     public int ReadsCompleted { get; internal set; }
 
     /// <summary>Reads refused.</summary>

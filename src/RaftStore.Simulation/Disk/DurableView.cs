@@ -1,6 +1,6 @@
 namespace RaftStore.Simulation.Disk;
 
-/// <summary>Shows what the worst possible power cut would leave now, without copying anything. Read-only, and valid until the disk is next used.</summary>
+/// <summary>A read-only view of the data that would survive a worst-case power cut now. It copies nothing, and is valid until the disk is next used.</summary>
 internal sealed class DurableView(SimulatedDirectory root) : IFileSystem
 {
     public IFile Open(string path, FileOpenMode mode) => mode != FileOpenMode.CreateNew && root.Find(path, durable: true) is SimulatedFile file

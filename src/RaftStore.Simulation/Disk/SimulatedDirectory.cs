@@ -1,10 +1,10 @@
 namespace RaftStore.Simulation.Disk;
 
-/// <summary>A directory in two versions: the names that programs see, and the durable ones. A name belongs to a <see cref="SimulatedFile"/> or a
+/// <summary>A directory in two versions: the visible names and the durable names. Each name refers to a <see cref="SimulatedFile"/> or a
 /// <see cref="SimulatedDirectory"/>.</summary>
 internal sealed class SimulatedDirectory
 {
-    /// <summary>The names that programs see.</summary>
+    /// <summary>The names that are visible to programs.</summary>
     public SortedDictionary<string, object> Names { get; } = new(StringComparer.Ordinal);
 
     /// <summary>The names that certainly survive a power cut.</summary>
@@ -81,7 +81,7 @@ internal sealed class SimulatedDirectory
     }
 }
 
-/// <summary>A change of names that a power cut may undo as a whole until every directory involved has been synced.</summary>
+/// <summary>An atomic change of directory entries. A power cut may undo the change until every directory involved has been synced.</summary>
 /// <param name="From">The directory that loses a name; null for none.</param>
 /// <param name="Removed">The name that is removed.</param>
 /// <param name="To">The directory that gains a name; null for none.</param>
@@ -113,7 +113,7 @@ internal sealed record NameChange(SimulatedDirectory? From, string Removed, Simu
     }
 
     /// <summary>Called when a directory was synced.</summary>
-    /// <returns>True if nothing is left that a power cut could undo.</returns>
+    /// <returns>True if the change is now fully durable.</returns>
     public bool Synced(SimulatedDirectory directory)
     {
         _isFromSynced |= directory == From;

@@ -8,9 +8,9 @@ public sealed class SimulatedPowerCutException : Exception
 {
 }
 
-/// <summary>A machine's disk in two versions: what programs see, and what is durable. <see cref="IFile.DataSync"/> makes data durable,
-/// <see cref="IFileSystem.SyncDirectory"/> makes names durable. At a power cut, a random draw decides for each unsynced sector and each unsynced change of a
-/// name whether it survives. A sector of 512 bytes is atomic. A failed sync does what Linux does: see <see cref="SimulatedFile.FailSync"/> and
+/// <summary>A machine's disk in two versions: the visible state and the durable state. <see cref="IFile.DataSync"/> makes data durable,
+/// <see cref="IFileSystem.SyncDirectory"/> makes names durable. At a power cut, each unsynced sector and each unsynced name change randomly survives or is
+/// lost. A sector of 512 bytes is atomic. A failed sync behaves as on Linux: see <see cref="SimulatedFile.FailSync"/> and
 /// <see cref="SyncDirectory"/>.</summary>
 public sealed class SimulatedDisk : IFileSystem
 {
@@ -60,8 +60,8 @@ public sealed class SimulatedDisk : IFileSystem
     /// <summary>How many operations failed for lack of space.</summary>
     public long RefusedForSpace { get; private set; }
 
-    /// <summary>Makes operations fail with an errno, starting with the <paramref name="operations"/>-th from now, until the given number have failed,
-    /// <see cref="PowerCut"/> is called or the process ends.</summary>
+    /// <summary>Makes operations fail with an errno, starting with the <paramref name="operations"/>-th operation from now. Failures end after the given count,
+    /// at the next <see cref="PowerCut"/>, or when the process ends.</summary>
     public void FailAfter(long operations, int errno = IoError, long times = long.MaxValue)
     {
         _errorsLeft = times;
@@ -96,7 +96,7 @@ public sealed class SimulatedDisk : IFileSystem
         IoErrors = 0;
     }
 
-    /// <summary>Copies the durable state to a new disk: the result of the worst possible power cut now.</summary>
+    /// <summary>Copies the durable state to a new disk: the result of a worst-case power cut now.</summary>
     public SimulatedDisk CopyDurable()
     {
         SimulatedDisk copy = new(new RandomStream(0, "copy"));
@@ -104,7 +104,7 @@ public sealed class SimulatedDisk : IFileSystem
         return copy;
     }
 
-    /// <summary>Copies what programs see to a new disk: what a killed process leaves to the next one.</summary>
+    /// <summary>Copies the visible state to a new disk. This is the state that a restarted process finds after a kill.</summary>
     public SimulatedDisk CopyAsSeen()
     {
         SimulatedDisk copy = new(new RandomStream(0, "copy"));
@@ -112,7 +112,7 @@ public sealed class SimulatedDisk : IFileSystem
         return copy;
     }
 
-    /// <summary>Changes bytes of a file within one sector, like a disk that rots or writes to the wrong place.</summary>
+    /// <summary>Changes bytes of a file within one sector, to simulate bit rot or a misdirected write.</summary>
     public void Damage(string path, int offsetBytes, ReadOnlySpan<byte> bytes)
     {
         DurableVersion++;
@@ -122,7 +122,7 @@ public sealed class SimulatedDisk : IFileSystem
     /// <summary>A view of what <see cref="CopyDurable"/> would copy. The view is valid only until the disk is next used.</summary>
     internal DurableView Durable => new(_root);
 
-    /// <summary>True once the file system fails every operation. Only a remount helps, which ends the process.</summary>
+    /// <summary>True once the file system fails every operation. Recovery needs a remount, which ends the process.</summary>
     public bool HasGivenUp { get; private set; }
 
     /// <summary>A number that changes whenever the durable image's contents may have changed.</summary>
@@ -232,8 +232,7 @@ public sealed class SimulatedDisk : IFileSystem
     }
 
     /// <inheritdoc/>
-    /// <remarks>If this fails, the file system cannot write its journal. It then refuses every change until it is mounted again, and returns to what is
-    /// durable.</remarks>
+    /// <remarks>A failure simulates a failed journal write. The file system then rejects every change until a remount restores the durable state.</remarks>
     public void SyncDirectory(string directory)
     {
         try

@@ -3,10 +3,10 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Disk;
 
-/// <summary>A file in two versions, sector by sector. The durable image differs from what programs see in the sectors written since the last sync, and in those
-/// that a sync failed to write.</summary>
+/// <summary>A file with a visible and a durable version of each sector. The versions differ in sectors written since the last sync, and in sectors that a sync
+/// failed to write.</summary>
 /// <remarks>A clean sector may be shared between the two versions and between copies of the file, and is never changed in place. A dirty sector belongs only to
-/// the version that this file's programs see. So a copy costs next to nothing, whatever the file's length.</remarks>
+/// this file's visible version. So copying a file is cheap, regardless of its length.</remarks>
 internal sealed class SimulatedFile
 {
     public const int SectorBytes = 512;
@@ -15,7 +15,7 @@ internal sealed class SimulatedFile
 
     private static readonly byte[] Zeros = new byte[SectorBytes];
 
-    /// <summary>The sectors that programs see; null for a sector of zeros.</summary>
+    /// <summary>The visible sectors; null for a sector of zeros.</summary>
     private byte[]?[] _seen = [];
 
     /// <summary>The durable sectors; null for a sector of zeros.</summary>
@@ -26,7 +26,7 @@ internal sealed class SimulatedFile
 
     private readonly List<int> _taken = [];
 
-    /// <summary>The length that programs see, in bytes.</summary>
+    /// <summary>The visible length, in bytes.</summary>
     public int LengthBytes { get; private set; }
 
     /// <summary>The durable length, in bytes.</summary>
@@ -35,8 +35,8 @@ internal sealed class SimulatedFile
     /// <summary>The durable image's current contents, for a later comparison.</summary>
     public DurableImage DurableImage => new((byte[]?[])_durable.Clone(), DurableLengthBytes);
 
-    /// <summary>Whether the first bytes of the durable file still equal the given image. If the image is shorter than that count, the lengths must match too.
-    /// Durable sectors are never changed in place, so only sectors that are different objects are compared by bytes.</summary>
+    /// <summary>Whether the first <c>bytes</c> bytes of the durable file still equal the given image. If the image is shorter than <c>bytes</c>, the lengths
+    /// must match too. Durable sectors are never changed in place, so sectors with the same reference need no comparison.</summary>
     public bool IsUnchanged(in DurableImage image, long bytes)
     {
         if (bytes > image.LengthBytes && DurableLengthBytes != image.LengthBytes)
@@ -116,7 +116,7 @@ internal sealed class SimulatedFile
         }
     }
 
-    /// <summary>Randomly keeps or loses each unsynced sector; the file grows only to the last kept one. Sectors of a failed sync are lost.</summary>
+    /// <summary>Randomly keeps or loses each unsynced sector; the file grows only up to the last kept sector. Sectors of a failed sync are lost.</summary>
     /// <returns>The number of lost sectors.</returns>
     public int PowerCut(RandomStream random)
     {
@@ -148,7 +148,7 @@ internal sealed class SimulatedFile
         return lost;
     }
 
-    /// <summary>A copy of what programs see of this file, all of it durable.</summary>
+    /// <summary>A fully durable copy of this file's visible content.</summary>
     public SimulatedFile CopyAsSeen()
     {
         byte[]?[] sectors = (byte[]?[])_seen.Clone();
@@ -163,10 +163,10 @@ internal sealed class SimulatedFile
         return Durable(sectors, LengthBytes);
     }
 
-    /// <summary>A copy of what the durable image holds of this file.</summary>
+    /// <summary>A copy of this file's durable content.</summary>
     public SimulatedFile CopyDurable() => Durable((byte[]?[])_durable.Clone(), DurableLengthBytes);
 
-    /// <summary>Changes bytes within one sector in durable storage, without any program asking for it.</summary>
+    /// <summary>Corrupts durable bytes within one sector.</summary>
     public void Damage(int offsetBytes, ReadOnlySpan<byte> bytes)
     {
         int sector = offsetBytes / SectorBytes;
@@ -279,7 +279,7 @@ internal sealed class SimulatedFile
     }
 }
 
-/// <summary>What a file's durable image held at some time.</summary>
+/// <summary>A snapshot of a file's durable content.</summary>
 /// <param name="Sectors">Every sector; null for a sector of zeros. Shared with the file, and never changed.</param>
 /// <param name="LengthBytes">The file's length.</param>
 internal readonly record struct DurableImage(byte[]?[] Sectors, int LengthBytes);

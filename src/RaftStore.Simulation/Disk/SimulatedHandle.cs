@@ -11,7 +11,7 @@ internal sealed class SimulatedHandle(SimulatedDisk disk, string path, Simulated
     {
         disk.CheckSpace("pwrite", path, offsetBytes + source.Length - file.LengthBytes);
 
-        // Write first, and cut the power afterwards if that is due: the cut then keeps a random part of the unsynced data.
+        // Write before a scheduled power cut fires, so that the cut keeps a random part of the unsynced data.
         file.Write(offsetBytes, source);
         disk.Operation("pwrite", path, offsetBytes);
     }

@@ -7,7 +7,7 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>Makes disks fail, fill up and rot while machines use them, and checks the consequences.</summary>
+/// <summary>Injects I/O errors, full disks and bit rot into disks that are in use, and checks the consequences.</summary>
 internal sealed class DiskFault
 {
     private const int NoSpace = 28;
@@ -19,8 +19,8 @@ internal sealed class DiskFault
     private readonly ClusterInvariants _invariants;
     private readonly RandomStream _random;
 
-    // What each machine had durably when its disk was damaged, by machine number. The machine must never continue with less. One exception: a power cut may
-    // lose the record of the log's durable end, and then damage to the last synced data looks like a torn tail.
+    // The durable state of each machine when its disk was damaged, by machine number. The machine must never run with an older state, with one exception: if a
+    // power cut loses the record of the log's durable end, damage to the last synced data looks like a torn tail.
     private readonly Dictionary<int, (long Committed, long Term, long SectorsLost)> _known = [];
 
     public DiskFault(World world, MembershipWorkload membership, ClusterInvariants invariants)
@@ -39,7 +39,7 @@ internal sealed class DiskFault
     }
 
     /// <summary>Starts the process on a machine.</summary>
-    /// <returns>False if its disk prevented that.</returns>
+    /// <returns>False if a disk fault prevented the start.</returns>
     public bool Start(SimulatedMachine machine, Action boot)
     {
         try
@@ -70,14 +70,14 @@ internal sealed class DiskFault
     }
 
     /// <summary>Runs a step of a process that uses its disk.</summary>
-    /// <returns>False if that ended the process.</returns>
+    /// <returns>False if the step ended the process.</returns>
     public bool Run(SimulatedMachine machine, Action work)
     {
         try
         {
             work();
 
-            // If the disk failed and no exception came, the process has retried or ignored the error. Then the contents of the disk are unknown.
+            // A disk error without an exception means that the process retried or ignored the error. The disk's contents would then be unknown.
             Require.That(machine.Disk.IoErrors == 0, $"the disk of {machine.Id} failed with EIO, but its node keeps running");
             return true;
         }
@@ -87,8 +87,8 @@ internal sealed class DiskFault
         }
         catch (StorageIoException exception)
         {
-            // A node must keep running if only writes that need more space fail. It may stop if an injected ENOSPC hits an arbitrary operation, because after a
-            // failed sync the disk's contents are unknown, whatever the error.
+            // A node must keep running if a full disk fails only writes that need more space. The node may stop if an injected ENOSPC hits any operation,
+            // because a failed sync leaves the disk's contents unknown.
             bool isPlanned = exception == machine.Disk.PlannedFailure;
             Require.That(exception.Errno != NoSpace || isPlanned, $"{machine.Id} stops because its disk is full: {exception.Message}");
             _world.Coverage.Hit("log failed");
@@ -105,7 +105,7 @@ internal sealed class DiskFault
     }
 
     /// <summary>Runs a machine's event loop.</summary>
-    /// <returns>False if that ended its process.</returns>
+    /// <returns>False if the machine's process ended.</returns>
     public bool RunLoop(SimulatedMachine machine)
     {
         try
@@ -185,7 +185,7 @@ internal sealed class DiskFault
 
         long durable = replica.Core.DurableIndex;
 
-        // A term that the node has just learned, and has not sent to anybody, may be lost with the process.
+        // A newly learned term may be lost in a crash, as long as the node has not sent that term in any message.
         long term = _invariants.DurableHardState(machine).Term;
         if (_random.OneIn(2))
         {

@@ -7,8 +7,8 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>Makes one machine believe that its state is wrong, and has it repaired. Each state hash that the machine receives from the others is replaced by
-/// a false one, always the same. Its state is right throughout, so all rules apply to it as usual.</summary>
+/// <summary>Makes one machine believe that its state is corrupt, and then requests a repair. Every state hash that the machine receives is replaced by the same
+/// false hash. The machine's state stays correct, so all invariants still apply.</summary>
 internal sealed class HashFault
 {
     private readonly World _world;

@@ -6,8 +6,8 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>Sends machines forged messages, as a non-member or in a member's name with an impossible term. It knows the cluster's id and every node's term,
-/// which anybody could find out. It must not prevent elections; the second phase shows whether it did.</summary>
+/// <summary>Sends forged messages, either as a non-member or as a member with an impossible term. The attacker knows the cluster id and every node's term,
+/// which are not secret. The forged messages must not prevent elections; the second phase checks this.</summary>
 internal sealed class MessageFault
 {
     private readonly World _world;

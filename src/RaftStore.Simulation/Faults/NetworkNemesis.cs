@@ -142,7 +142,7 @@ internal sealed class NetworkNemesis
         }
     }
 
-    // Cuts machines off one by one, and reconnects them in a different order, so that each set of machines in between is the majority for a while.
+    // Disconnects machines one by one, then reconnects them in a different order, so that the connected majority keeps changing.
     private void Swizzle()
     {
         List<NodeId> all = Present();

@@ -5,7 +5,7 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>Simulates an operator who handles a quarantined machine: the operator may restart it, to no effect, and then requests a repair.</summary>
+/// <summary>Simulates an operator who repairs a quarantined machine. The operator may first try a restart, which does not help.</summary>
 internal sealed class RepairOperator
 {
     private readonly World _world;
@@ -18,7 +18,7 @@ internal sealed class RepairOperator
     private int _incarnation;
 
     /// <summary>Creates the operator for one machine.</summary>
-    /// <param name="isRight">Whether the machine's state is in fact correct, as far as a person can tell by comparing it with other machines.</param>
+    /// <param name="isRight">Whether the machine's state looks correct to an operator who compares it with other machines.</param>
     public RepairOperator(World world, MembershipWorkload membership, RandomStream random, SimulatedMachine machine, Func<bool> isRight)
     {
         _world = world;
@@ -28,7 +28,7 @@ internal sealed class RepairOperator
         _isRight = isRight;
     }
 
-    /// <summary>True while the machine is seen in quarantine.</summary>
+    /// <summary>True if the operator last saw the machine in quarantine.</summary>
     public bool IsQuarantined { get; private set; }
 
     /// <summary>True once a repair was requested and the quarantine has ended.</summary>
@@ -77,7 +77,7 @@ internal sealed class RepairOperator
         _world.Coverage.Hit("quarantine survived a restart", _machine.IsUp ? 1 : 0);
     }
 
-    // A crash may come before the quarantine is on disk; then the node detects the fault again.
+    // If the node crashes before the quarantine is durable, the node detects the fault again.
     private void Ended()
     {
         if (!IsQuarantined)

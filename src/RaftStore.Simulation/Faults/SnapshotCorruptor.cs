@@ -10,8 +10,8 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>Rewrites a snapshot so that one value is different but every checksum is right, even the state hash. A node cannot detect this corruption without
-/// comparing its state with other nodes.</summary>
+/// <summary>Rewrites a snapshot so that one value is different but every checksum is valid, including the state hash. A node cannot detect this corruption
+/// without comparing its state with other nodes.</summary>
 internal static class SnapshotCorruptor
 {
     /// <summary>Rewrites the newest snapshot in a data directory that is not in use.</summary>
@@ -32,7 +32,7 @@ internal static class SnapshotCorruptor
             return null;
         }
 
-        // Delete the checkpoint file: a node whose state had been corrupt all along would not have recorded the correct hash there.
+        // Delete the checkpoint file, because a node with a corrupt state would not have recorded the correct hash.
         files.Delete(CheckpointFile.PathIn(directory.WalPath));
         files.SyncDirectory(directory.WalPath);
         files.Delete($"{directory.SnapshotPath}/{latest.FileName}");

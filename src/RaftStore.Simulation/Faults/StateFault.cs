@@ -7,11 +7,11 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>Really corrupts the state of one machine: while it is down, one value in its newest snapshot is changed, with every checksum right. Only
-/// comparing states between machines can find that.</summary>
+/// <summary>Corrupts the state of one machine. While the machine is down, one value in its newest snapshot is changed, and all checksums are kept valid. Only a
+/// comparison of states between machines can detect this corruption.</summary>
 internal sealed class StateFault
 {
-    /// <summary>After the last write, a machine whose state differs from the leader's at the same index must be quarantined within this time.</summary>
+    /// <summary>The time limit for quarantining a machine whose state differs from the leader's at the same index. It starts at the last write.</summary>
     private const long FoundWithinUs = 10_000_000;
 
     private readonly World _world;

@@ -11,11 +11,11 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>I12: every queue, table and buffer stays within its limit. Runs are too short to fill the larger ones, so each counter is also compared with the
-/// objects it counts. That finds double counting and leaks long before the limit is reached.</summary>
+/// <summary>I12: every queue, table and buffer stays within its limit. Runs are too short to reach the larger limits, so each counter is also compared with the
+/// objects it counts. The comparison finds double counting and leaks long before the limit is reached.</summary>
 internal static class BoundInvariants
 {
-    /// <summary>Maximum bytes of a log that can be ready for writing: the one in use, the retained spares, and one more.</summary>
+    /// <summary>The maximum writable space of a log, in bytes: the active segment, the recycled segments, and one more segment.</summary>
     private static readonly long MaxLogBytes = (SimulatedMachine.Wal.MaxRecycledSegments + 2) * SimulatedMachine.Wal.SegmentBytes;
 
     /// <summary>Called after an iteration of a machine's event loop.</summary>
@@ -34,7 +34,7 @@ internal static class BoundInvariants
         }
     }
 
-    /// <summary>Called when a starting node has read its disk. Only entries that may still be truncated, or that followers may need, may be in memory. All
+    /// <summary>Called when a starting node has read its disk. An entry may stay in memory only if it can still be truncated or a follower may need it. All
     /// other entries must be applied, so that startup needs no more memory than the running node did.</summary>
     public static void CheckStart(NodeId id, RecoveredNode recovered)
     {

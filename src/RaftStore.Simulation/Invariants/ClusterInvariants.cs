@@ -39,16 +39,16 @@ internal sealed class ClusterInvariants
     /// <summary>Checks the nodes against a reference model that applies the committed log.</summary>
     public ModelInvariants Model { get; }
 
-    /// <summary>The corruption that was injected into a machine's state, which some invariants must allow for.</summary>
+    /// <summary>The corruption that was injected into a machine's state, which some invariants must tolerate.</summary>
     public InjectedCorruption Corruption { get; }
 
     /// <summary>The run's coverage points.</summary>
     public Coverage Coverage => _world.Coverage;
 
-    /// <summary>The newest configuration that any node knows to be committed, and the index of its entry.</summary>
+    /// <summary>The newest configuration that any node has committed, and the index of its entry.</summary>
     public (long Index, Configuration Configuration) CommittedConfiguration => _configurations.Committed;
 
-    /// <summary>The configuration last seen in force on the given member's machine.</summary>
+    /// <summary>The configuration that was last active on the given member's machine.</summary>
     public (long Index, Configuration Configuration)? LastConfigurationOf(NodeId id) => _configurations.LastOf(id);
 
     /// <summary>Called when the cluster has bootstrapped.</summary>
@@ -83,7 +83,7 @@ internal sealed class ClusterInvariants
     /// <summary>Whether the entry at the given index would survive the worst possible power cut on a machine.</summary>
     public bool IsEntryDurable(SimulatedMachine machine, long index) => _durability.IsEntryDurable(machine, index);
 
-    /// <summary>The term of the entry that would be at that index after the worst possible power cut on a machine; -1 if there would be none.</summary>
+    /// <summary>The term of the entry at the given index after a worst-case power cut on the machine; -1 if the entry would be lost.</summary>
     public long DurableTermAt(SimulatedMachine machine, long index) => _durability.DurableTermAt(machine, index);
 
     /// <summary>The term and the vote that would survive a power cut on the given machine.</summary>
@@ -163,10 +163,10 @@ internal sealed class ClusterInvariants
         }
     }
 
-    /// <summary>Called when a client was told that its write is applied.</summary>
+    /// <summary>Called when a client's write is acknowledged as applied.</summary>
     public void Acknowledged(long revision) => _durability.Acknowledged(revision);
 
-    /// <summary>Checks every disk, and the recovery from one of them. The cluster must have converged.</summary>
+    /// <summary>Checks every disk, and tests recovery from one disk. The cluster must have converged.</summary>
     public void CheckDisks()
     {
         foreach (SimulatedMachine machine in _world.Machines.Where(machine => !machine.Id.IsNone && !machine.IsWiped && !machine.IsDamaged))
@@ -177,8 +177,8 @@ internal sealed class ClusterInvariants
         new RecoveryInvariants(_world).AtEnd();
     }
 
-    // I5: term, commit, applied, revision and compacted revision never go back within one incarnation of a process. A restart may forget the commit index and
-    // what depends on it, but only down to what is durable; Started checks that.
+    // I5: term, commit, applied, revision and compacted revision never decrease within one incarnation of a process. A restart may lower the commit index and
+    // the values that depend on it, but not below their durable values. Started checks restarts.
     private static void CheckMonotony(NodeId id, Observed before, Observed now)
     {
         Require.That(now.Term >= before.Term, $"{id} goes back from term {before.Term} to {now.Term}");

@@ -25,10 +25,10 @@ internal sealed class ConfigurationInvariants
     /// <summary>Called when the cluster has bootstrapped.</summary>
     public void Bootstrapped() => Commit(0, _world.InitialMembers);
 
-    /// <summary>The newest configuration that any node knows to be committed, and the index of its entry.</summary>
+    /// <summary>The newest configuration that any node has committed, and the index of its entry.</summary>
     public (long Index, Configuration Configuration) Committed { get; private set; }
 
-    /// <summary>The configuration last seen in force on the given member's machine, whether it is running or not.</summary>
+    /// <summary>The configuration that was last active on the given member's machine, even if the machine is now down.</summary>
     public (long Index, Configuration Configuration)? LastOf(NodeId id) => _seen.TryGetValue(id, out Seen? seen) ? (seen.Index, seen.Configuration) : null;
 
     /// <summary>Called when a batch with a configuration is committed. The commit happened in the given term or earlier.</summary>
@@ -77,8 +77,8 @@ internal sealed class ConfigurationInvariants
         }
     }
 
-    /// <summary>A new leader has the votes of a majority of the voters it knows, and of both sets if they are joint. A member whose removal is committed is
-    /// never elected.</summary>
+    /// <summary>Checks that a new leader has the votes of a majority of its voters (of both sets, in a joint configuration), and that the leader's removal is
+    /// not committed.</summary>
     /// <param name="hasVoted">Whether a voter gave the leader its vote in the leader's term.</param>
     public void BecameLeader(SimulatedMachine machine, Func<NodeId, bool> hasVoted)
     {
@@ -90,7 +90,7 @@ internal sealed class ConfigurationInvariants
             () => $"{machine.Id} leads term {core.Term} without the votes of a majority");
     }
 
-    /// <summary>The reported result of a change is true: a completed change is committed, and a refused one never takes effect.</summary>
+    /// <summary>Checks the reported result of a change: a completed change must be committed, and a rejected change must never take effect.</summary>
     public void Told(MembershipChange change, AdminOutcome outcome)
     {
         Configuration now = Committed.Configuration;
@@ -113,7 +113,7 @@ internal sealed class ConfigurationInvariants
         }
     }
 
-    /// <summary>A snapshot contains the members as of its last entry.</summary>
+    /// <summary>Checks that a snapshot contains the configuration as of its last entry.</summary>
     public void CheckSnapshot(NodeId holder, SnapshotMetadata snapshot)
     {
         Require.That(
@@ -122,11 +122,11 @@ internal sealed class ConfigurationInvariants
                 + $"{Describe(At(snapshot.LastIncluded.Index))} was in force");
     }
 
-    /// <summary>True if the snapshot that a machine has just installed brought members that it did not know.</summary>
+    /// <summary>True if a machine's newly installed snapshot changed its applied configuration.</summary>
     public bool HasNewMembers(SimulatedMachine machine)
         => _seen.TryGetValue(machine.Id, out Seen? before) && !AreEqual(before.Applied, machine.Replica!.Core.AppliedConfiguration);
 
-    /// <summary>True if the machine learned the members in its new snapshot from a snapshot that it installed, and not from its log.</summary>
+    /// <summary>True if the configuration in the machine's new snapshot came from an installed snapshot, not from the machine's log.</summary>
     public bool IsOfSecondGeneration(SimulatedMachine machine)
         => machine.Replica!.Core is var core && core.ConfigurationIndex > 0 && core.ConfigurationIndex <= core.AppliedIndex
             && !_committed.ContainsKey(core.ConfigurationIndex);
@@ -245,7 +245,7 @@ internal sealed class ConfigurationInvariants
         return true;
     }
 
-    /// <summary>Whether the nodes that agree are a majority of the voters, and of both sets if the configuration is joint.</summary>
+    /// <summary>Whether a majority of the voters agrees. A joint configuration needs a majority of both voter sets.</summary>
     public static bool Decides(Configuration configuration, Func<NodeId, bool> agrees)
         => IsMajority(configuration.VoterIds, agrees) && (!configuration.IsJoint || IsMajority(configuration.OutgoingIds, agrees));
 
@@ -269,7 +269,7 @@ internal sealed class ConfigurationInvariants
         => Require.That(Decides(configuration, agrees),
             $"{broken()}: of {Describe(configuration)} only {string.Join(',', configuration.AllVoterIds.Where(agrees))}");
 
-    // For a machine that is down, the durable image shows whether it had the entry. A wiped or damaged disk is assumed to have had it.
+    // For a machine that is down, the durable image shows whether it had the entry. A wiped or damaged disk is assumed to have had the entry.
     private bool IsDurableOn(NodeId id, EntryId entry)
     {
         SimulatedMachine? machine = _world.Machine(id);
@@ -308,7 +308,7 @@ internal sealed class ConfigurationInvariants
         return place < 0 ? _world.InitialMembers : _committed.GetValueAtIndex(place);
     }
 
-    // A node that joined may still use the configuration it received when joining, until it has applied the log up to that configuration.
+    // A node that has joined may keep the configuration from its join response until it has applied the log up to that configuration.
     private bool IsOf(long index, Configuration configuration, NodeId holder)
     {
         Configuration told = _world.Machine(holder)!.Identity!.InitialMembers;

@@ -16,14 +16,14 @@ internal sealed record Damage(string Region, string Kind, string Path, int Offse
     private const string Wal = SimulatedMachine.DataPath + "/wal";
     private const string Snapshots = SimulatedMachine.DataPath + "/snapshots";
 
-    /// <summary>Bytes before the durable end that belong to the last acknowledged record: a header and the smallest body.</summary>
+    /// <summary>The number of bytes before the durable end that must belong to the last acknowledged record: a header and the smallest body.</summary>
     private const int TailBytes = 96;
 
     private const int SegmentHeaderBytes = 64;
     private const int MaxTries = 30;
 
     /// <summary>Damages a disk, whether it is in use or not.</summary>
-    /// <param name="ofSnapshot">True to damage only its newest snapshot.</param>
+    /// <param name="ofSnapshot">True to damage only the newest snapshot.</param>
     /// <returns>The damage; null if the drawn target does not exist.</returns>
     public static Damage? Inflict(SimulatedDisk disk, RandomStream random, bool ofSnapshot = false)
     {

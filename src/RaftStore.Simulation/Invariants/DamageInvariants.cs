@@ -7,7 +7,7 @@ using RaftStore.Simulation.Tracing;
 namespace RaftStore.Simulation.Invariants;
 
 /// <summary>Checks startup after a single disk fault: the node must either refuse to start and name the file, or recover all its data. It must never run with a
-/// shortened log, a different vote or a different state. The check uses copies of live disks, as a killed process would leave them.</summary>
+/// shortened log, a different vote or a different state. The check copies live disks in the state that a killed process would leave.</summary>
 internal sealed class DamageInvariants
 {
     private const long MaxEveryUs = 8_000_000;

@@ -7,11 +7,11 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Invariants of the durable state of the disks. They are read with the product's own recovery, from a copy of each disk as it would be after a power
-/// cut that loses everything unsynced.</summary>
+/// <summary>Invariants of the durable state of the disks. The product's own recovery reads a copy of each disk that holds only synced data, as after a
+/// worst-case power cut.</summary>
 internal sealed class DurabilityInvariants
 {
-    /// <summary>Reading a durable image costs far more than a step, so only one entry in this many is checked.</summary>
+    /// <summary>Reading a durable image costs far more than a step, so only one in this many entries is checked.</summary>
     private const int CheckedOneIn = 8;
 
     private readonly World _world;
@@ -39,11 +39,11 @@ internal sealed class DurabilityInvariants
             return;
         }
 
-        // The write's entry comes after every index at which some machine still showed an older revision.
+        // The write's log index is higher than any applied index at which a machine still had an older revision.
         CheckQuorum(_states.GetViewBetween((0, 0), (revision - 1, long.MaxValue)).Max.Index + 1, $"revision {revision} was acknowledged");
     }
 
-    /// <summary>Called when a machine has applied an entry that is not on its own disk. A quorum of other machines must have the entry durably, or a power cut
+    /// <summary>Called when a machine has applied an entry that is not on its own disk. The entry must be durable on a quorum of other machines, or a power cut
     /// could undo what readers saw.</summary>
     public void AppliedEarly(NodeId id, long index)
     {
@@ -81,7 +81,7 @@ internal sealed class DurabilityInvariants
     {
         if (machine.IsDamaged)
         {
-            // DiskFault checks the state with which a damaged machine may start.
+            // For a damaged disk, DiskFault checks the recovered state instead.
             return;
         }
 
@@ -91,7 +91,7 @@ internal sealed class DurabilityInvariants
         Require.That(core.LastEntry == last, $"{machine.Id} starts with a log that ends in {core.LastEntry}, although its disk's ends in {last}");
     }
 
-    /// <summary>A machine has taken a snapshot: checks the members in it.</summary>
+    /// <summary>Checks the configuration in a snapshot that a machine has just taken.</summary>
     public void CheckSnapshot(SimulatedMachine machine)
     {
         if (SnapshotStore.OpenReadOnly(machine.Disk, machine.SnapshotPath, _world.Cluster).Latest is { } latest)
@@ -135,11 +135,11 @@ internal sealed class DurabilityInvariants
         return end.LastIndex >= index;
     }
 
-    /// <summary>The term of the entry that a node would find at an index when it starts from the machine's durable image; -1 for none. Entries covered by the
-    /// snapshot have the snapshot's term.</summary>
+    /// <summary>The term of the entry at an index in the machine's durable image; -1 if there is no such entry. Entries covered by the snapshot have the
+    /// snapshot's term.</summary>
     public long DurableTermAt(SimulatedMachine machine, long index) => Read(machine).TermAt(index);
 
-    /// <summary>The term and the vote that a node would find when it starts from the machine's durable image.</summary>
+    /// <summary>The term and the vote in the machine's durable image.</summary>
     public HardState DurableHardState(SimulatedMachine machine) => Read(machine).HardState;
 
     private static EntryId LastOf(RecoveredLog log) => log.Batches.Count == 0 ? log.Base : log.Batches[^1].Last;

@@ -4,9 +4,8 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Repeatedly reads a machine's durable image with the product's own recovery. It skips the parts that an earlier read has checked, as long as the
-/// durable image holds the same bytes there. Each read compares them with the previous one, so changes that the product did not make are noticed
-/// anywhere.</summary>
+/// <summary>Repeatedly reads a machine's durable image with the product's own recovery. A part that an earlier read has checked is skipped if its bytes are
+/// unchanged. Every read compares those bytes, so corruption is detected anywhere in the image.</summary>
 internal sealed class DurableStateReader
 {
     private const string WalPath = $"{SimulatedMachine.DataPath}/wal";
@@ -29,7 +28,7 @@ internal sealed class DurableStateReader
     public LogEndReader Log => _log;
 
     /// <summary>Reads the durable image.</summary>
-    /// <exception cref="DataDirectoryException">A node would not start from it. The next read starts from scratch.</exception>
+    /// <exception cref="DataDirectoryException">A node would refuse to start from this image. The next read starts from scratch.</exception>
     public void Look(SimulatedDisk disk)
     {
         DurableView durable = disk.Durable;

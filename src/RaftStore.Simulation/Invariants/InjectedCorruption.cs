@@ -17,8 +17,8 @@ internal sealed record CorruptVersion(string Key, long ModRevision)
 }
 
 /// <summary>Tracks a value that a fault has corrupted in one machine's state.</summary>
-/// <remarks>The corrupted value is known, so every wrong state and every wrong response can be recognised. They are exempt only from the checks of state
-/// equality and linearizability. The value can reach another machine only in a snapshot from a leader that has it.</remarks>
+/// <remarks>The corrupted value is known, so every wrong state and every wrong response can be recognised. Those states and responses are exempt only from the
+/// checks of state equality and linearizability. The value can reach another machine only in a snapshot from a corrupted leader.</remarks>
 internal sealed class InjectedCorruption(World world)
 {
     private bool _hasLed;
@@ -68,7 +68,7 @@ internal sealed class InjectedCorruption(World world)
     }
 
     /// <summary>Called when a client received a value. A corrupted value proves nothing about the writes.</summary>
-    /// <returns>True if the value is corrupted but allowed: the machine has it, or answered through a leader that had it.</returns>
+    /// <returns>True if the value is corrupted but allowed: the machine's state is corrupted, or a corrupted machine has been the leader.</returns>
     public bool IsExpected(SimulatedMachine machine, string? value)
     {
         if (!CorruptVersion.IsCorrupt(value))

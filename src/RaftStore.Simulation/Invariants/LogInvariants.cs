@@ -38,8 +38,8 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         }
     }
 
-    /// <summary>I3: a committed entry is in the log of every later leader. A node that wins a delayed election for a term older than the commit may lack the
-    /// entry, because no quorum follows that node any more.</summary>
+    /// <summary>I3: a committed entry is in the log of every later leader. The exception is a node that wins a delayed election for a term before the commit.
+    /// That node may lack the entry, because no quorum follows it any more.</summary>
     public void BecameLeader(SimulatedMachine machine)
     {
         RaftNode core = machine.Replica!.Core;
@@ -68,7 +68,7 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         return looked.Index > log.Base.Index && log.HoldsBoundary(looked) ? log.PositionOf(looked.Index) + 1 : 0;
     }
 
-    // I2: same index and term mean the same batch and the same entry before it; by induction, the same prefix.
+    // I2: entries with the same index and term have the same batch and the same previous entry. By induction, the logs match up to that entry.
     private void CheckMatching(NodeId id, EntryBatch batch, EntryId before)
     {
         Known here = new(batch.LastIndex, batch.Crc, before);
@@ -116,8 +116,7 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         return isKnown;
     }
 
-    // I9 in its hardest case: entries were replaced while they were still being written. What now counts as durable must be the new entries in durable storage,
-    // not the ones they replaced.
+    // I9 when entries are replaced while they are still being written: the durable index must refer to the new entries on disk, not to the replaced entries.
     private void CheckDurable(Seen seen, SimulatedMachine machine, RaftNode core)
     {
         if (!seen.IsTruncatedWhileWriting || machine.IsDamaged)
@@ -162,10 +161,10 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         seen.End = log.Last;
     }
 
-    /// <summary>What was seen of a member's log.</summary>
+    /// <summary>The last observed state of a member's log.</summary>
     private sealed class Seen
     {
-        /// <summary>Where the log ended.</summary>
+        /// <summary>The last entry of the log.</summary>
         public EntryId End { get; set; }
 
         /// <summary>The last entry of the log that was compared with the logs of other members.</summary>

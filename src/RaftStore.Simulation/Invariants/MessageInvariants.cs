@@ -51,7 +51,7 @@ internal sealed class MessageInvariants(ClusterInvariants invariants)
         }
     }
 
-    /// <summary>I6, across restarts: a process never starts in an older term than one in which it acknowledged something.</summary>
+    /// <summary>I6, across restarts: a process never starts with a term lower than any term in which it sent an acknowledgement.</summary>
     public void Started(SimulatedMachine machine)
     {
         long term = machine.Replica!.Core.Term;
@@ -66,8 +66,8 @@ internal sealed class MessageInvariants(ClusterInvariants invariants)
     /// <summary>Whether the voter voted for the candidate in the given term.</summary>
     public bool HasVoted(NodeId voter, long term, NodeId candidate) => _votes.TryGetValue((voter, term), out NodeId votedFor) && votedFor == candidate;
 
-    // A removed server must not disrupt the cluster: a voter that has applied the removal does not answer its vote requests. The check uses the applied
-    // configuration, because the voter may have delayed a response that it created earlier.
+    // A removed server must not disrupt the cluster: a voter that has applied the removal does not respond to that server's vote requests. The check uses the
+    // applied configuration, because the voter may have delayed a response that it created earlier.
     private static void NotForRemoved(SimulatedMachine sender, NodeId candidate)
         => Require.That(
             !sender.Replica!.Status.AppliedConfiguration.WasRemoved(candidate),

@@ -6,13 +6,13 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Applies the committed log to a <see cref="ModelStore"/>, and compares states and responses with it. Unlike a comparison of hashes, the model
-/// reveals a mistake that all nodes make.</summary>
+/// <summary>Applies the committed log to a <see cref="ModelStore"/>, and compares states and responses with it. Unlike a comparison of hashes, the model also
+/// reveals bugs that affect all nodes alike.</summary>
 internal sealed class ModelInvariants(ClusterInvariants invariants)
 {
     private readonly ModelStore _store = new(invariants.Coverage);
 
-    // By index: the command's checksum, its response, and up to which revision history may be gone.
+    // For each log index: the command's checksum, its response, and the highest revision that may have been dropped.
     private readonly List<(uint Crc, ModelResult Answer, long Droppable)> _entries = [default];
     private readonly List<(SimulatedRequest Request, long After, ModelResult Answer)> _responses = [];
     private long _droppable;
@@ -25,7 +25,7 @@ internal sealed class ModelInvariants(ClusterInvariants invariants)
     /// <summary>A real store that applies only settings changes, which the model lacks. It is created lazily, so that the run catches its exceptions.</summary>
     private KvStore Settings => field ??= new();
 
-    /// <summary>The highest revision that a compaction or the settings allowed a node to drop, as of the given log index.</summary>
+    /// <summary>The highest revision that a node may have dropped as of the given log index, by compaction or by the retention settings.</summary>
     public long DroppableAt(long index) => _entries[(int)index].Droppable;
 
     /// <summary>Called once for each committed batch, in order.</summary>
@@ -45,7 +45,7 @@ internal sealed class ModelInvariants(ClusterInvariants invariants)
         }
     }
 
-    /// <summary>Compares a state with the model if both are at the same entry. The watchers compare the keys.</summary>
+    /// <summary>Compares a state with the model if both are at the same index. The keys are checked by the watchers instead.</summary>
     public void CheckState(NodeId id, KvView view)
     {
         if (view.AppliedIndex != Index)
@@ -70,15 +70,15 @@ internal sealed class ModelInvariants(ClusterInvariants invariants)
         invariants.Coverage.Hit("state compared with the model");
     }
 
-    /// <summary>Keeps a response for <see cref="CheckResponses"/>. If the leader died while it responded, the model may not have the entry yet.</summary>
-    /// <param name="after">What <see cref="Index"/> was when the request was sent.</param>
+    /// <summary>Keeps a response for <see cref="CheckResponses"/>. If the leader crashed while responding, the model may not have the entry yet.</summary>
+    /// <param name="after">The value of <see cref="Index"/> when the request was sent.</param>
     public void Answered(SimulatedRequest request, long after, KvResult result)
     {
         KvResult told = CommandLayout.TryRead(request.Command, out RenewLeasesCommand _) ? result.Parts[0] : result;
         _responses.Add((request, after, new ModelResult(told.Status, told.Revision, told.Version, told.Lease?.Id ?? 0)));
     }
 
-    /// <summary>Each response is the model's response to the same command, in an entry that was committed after the request was sent.</summary>
+    /// <summary>Checks each response against the model's response to the same command. The entry must have been committed after the request was sent.</summary>
     public void CheckResponses()
     {
         foreach ((SimulatedRequest request, long after, ModelResult response) in _responses)

@@ -5,13 +5,12 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>I5, for the numbers that commits depend on: a node's durable index never goes back, and neither does the match index that a leader has for a
-/// member.</summary>
+/// <summary>I5, for the indexes that commits depend on: a node's durable index and a leader's match indexes never decrease.</summary>
 internal sealed class ProgressInvariants
 {
     private readonly Dictionary<NodeId, Seen> _seen = [];
 
-    /// <summary>Called when a process has started; its earlier memory is gone.</summary>
+    /// <summary>Called when a process has started; the state of the previous process is lost.</summary>
     public void Started(SimulatedMachine machine) => _seen.Remove(machine.Id);
 
     /// <summary>Called after an iteration of a machine's event loop.</summary>
@@ -42,7 +41,7 @@ internal sealed class ProgressInvariants
         (seen.Durable, seen.Commit, seen.Truncations) = (durable, core.CommitIndex, core.Truncations);
     }
 
-    // Member ids are never reused, so a follower that is seen twice in a term was a member throughout, and its match index must not drop.
+    // Member ids are never reused, so a follower seen twice in one term was a member in between. Its match index must not decrease.
     private static void CheckMatches(NodeId id, Seen seen, RaftNode core)
     {
         ReadOnlySpan<Progress> followers = core.Followers;
@@ -62,7 +61,7 @@ internal sealed class ProgressInvariants
         seen.Keep(core.Term, followers, isSameList);
     }
 
-    /// <summary>What was seen in one incarnation of a process.</summary>
+    /// <summary>The state observed in one incarnation of a process.</summary>
     private sealed class Seen
     {
         public long Durable { get; set; }

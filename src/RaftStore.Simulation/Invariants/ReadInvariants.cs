@@ -4,8 +4,8 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Checks, from the messages alone, that a leader returns a read index only when that is safe (thesis §6.4). A client would notice a mistake only if
-/// another leader wrote at the same moment; this check notices it at once.</summary>
+/// <summary>Checks, from the messages alone, that a leader returns a read index only when that is safe (thesis §6.4). Clients would see a violation only if
+/// another leader wrote at the same moment, but this check detects every violation at once.</summary>
 internal sealed class ReadInvariants
 {
     private readonly Dictionary<(NodeId From, long Id), Asked> _asked = [];
@@ -15,7 +15,7 @@ internal sealed class ReadInvariants
     private long _messages;
     private long _committed;
 
-    /// <summary>Records that some node knows that this index is committed.</summary>
+    /// <summary>Records that some node has committed this index.</summary>
     public void Committed(long index) => _committed = Math.Max(_committed, index);
 
     /// <summary>Called when a message is sent.</summary>

@@ -11,7 +11,8 @@ internal sealed class RecoveryInvariants(World world)
 {
     private const long RaiseBy = 1_000_000;
 
-    /// <summary>The approximate number of disk operations of a recovery. Power cuts are drawn from a slightly larger range, so some come too late.</summary>
+    /// <summary>The approximate number of disk operations of a recovery. Power cuts are drawn from a slightly larger range, so some cuts never
+    /// happen.</summary>
     private const int MaxOperations = 80;
 
     private const int MaxCuts = 3;

@@ -3,9 +3,9 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>A leader resends an entry to a follower only if it may have been lost. Slow links, paused processes and full windows lose nothing. If a leader
-/// resent entries whenever a follower is silent, it would fill a slow link with copies until nothing else gets through. A leader sends a snapshot only if its
-/// log does not reach back far enough.</summary>
+/// <summary>A leader resends an entry to a follower only if the entry may have been lost. Slow links, paused processes and full windows lose nothing. If a
+/// leader resent entries whenever a follower is silent, the duplicates would saturate a slow link. A leader sends a snapshot only if its log no longer has the
+/// needed entries.</summary>
 internal sealed class ResendInvariants(World world, ClusterInvariants invariants)
 {
     /// <summary>How long after a fault resends are allowed: a follower rejects all appends after a lost one, and its rejection may arrive late.</summary>
@@ -31,7 +31,7 @@ internal sealed class ResendInvariants(World world, ClusterInvariants invariants
         }
     }
 
-    // A leader must not send a snapshot if its log on disk has the entries. A snapshot transfer is so slow that the follower may then need another.
+    // A leader must not send a snapshot if its log on disk has the entries. A snapshot transfer is so slow that the follower may then need a second one.
     private void CheckNeeded(InstallSnapshot chunk)
     {
         if (world.Machine(chunk.To)?.Replica is { Status.Divergence: null } follower
@@ -76,7 +76,7 @@ internal sealed class ResendInvariants(World world, ClusterInvariants invariants
     private long LastFaultUs((NodeId From, NodeId To) way)
         => Math.Max(Math.Max(world.Network.LastFaultUs(way.From, way.To), world.Network.LastFaultUs(way.To, way.From)), _refusedUs.GetValueOrDefault(way, -1));
 
-    // Messages that the receiver had no capacity for, or did not understand.
+    // Counts the messages that the receiver dropped, because it had no capacity or did not understand them.
     private long DroppedBy(NodeId id) => world.Machine(id)?.Replica is { } replica ? replica.Counters.AppendsDropped + replica.Core.DroppedMessages : -1;
 
     /// <summary>When each batch was last sent, by its first index, and how many messages the receiver had dropped by then.</summary>

@@ -6,8 +6,8 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Restores a backup into an empty directory, with a power cut at a random operation. The restore must leave either the whole state or a directory
-/// that a starting node does not accept as its data.</summary>
+/// <summary>Restores a backup into an empty directory, with a power cut at a random operation. Afterwards, a starting node must either find the complete state
+/// or use none of the restored data.</summary>
 internal static class RestoreInvariants
 {
     private const long RaiseBy = 1_000_000;

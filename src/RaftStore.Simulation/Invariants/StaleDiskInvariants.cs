@@ -7,9 +7,9 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Checks a node whose disk was restored from an older copy. If a heartbeat shows that the node once acknowledged entries that the copy lacks, the
-/// node must stop before it sends anything. If the node does not know the leader, it stops only after a long time without a leader. The check starts these
-/// nodes outside the run, on copies of live disks, and gives them the heartbeats that the original machines receive.</summary>
+/// <summary>Checks a node whose disk was restored from an older copy. If a heartbeat shows that the copy lacks entries that the node has acknowledged, the node
+/// must stop before it sends anything. If the node does not know the leader, it stops only after a long time without a leader. The check starts these nodes
+/// outside the run, on copies of live disks, and forwards the original machines' heartbeats to them.</summary>
 internal sealed class StaleDiskInvariants(World world)
 {
     private const int CopiesOneIn = 200;
@@ -47,7 +47,7 @@ internal sealed class StaleDiskInvariants(World world)
         }
     }
 
-    // Keeps a copy of the disk, unless the copy makes the node the sole voter: a sole voter continues without any heartbeat.
+    // Keeps a copy of the disk, unless the node is the only voter in that copy. A sole voter keeps running without any heartbeat.
     private void Keep(SimulatedMachine machine)
     {
         SimulatedDisk copy = machine.Disk.CopyAsSeen();
@@ -86,7 +86,7 @@ internal sealed class StaleDiskInvariants(World world)
         throw new SimulationFailureException($"{which}, keeps running although {heartbeat.From} has entry {heartbeat.LeaderCommit} in term {heartbeat.Term}");
     }
 
-    /// <summary>A node that runs on a copy of a machine's disk. Its messages reach nobody.</summary>
+    /// <summary>A node that runs on a copy of a machine's disk. Its messages are discarded.</summary>
     private sealed class Shadow : IPeerTransport, IDisposable
     {
         private readonly DataDirectory _directory;

@@ -5,8 +5,8 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Machines;
 
-/// <summary>Makes applying entries take time. A simulated event takes no time, so the event loop's clock runs ahead by the state machine's work, and the next
-/// iteration waits until virtual time has caught up.</summary>
+/// <summary>Simulates the time spent applying entries. A simulated event takes no time, so the event loop's clock is advanced by the duration of the state
+/// machine's work. The next iteration waits until virtual time has caught up.</summary>
 internal sealed class ApplyDelay(World world, SimulatedMachine machine)
 {
     private readonly int _usPerStep = world.Profile.ApplyUsPerStep;
@@ -36,7 +36,7 @@ internal sealed class ApplyDelay(World world, SimulatedMachine machine)
         _isRunning = false;
         _busyUntilUs = world.Events.NowUs + spentUs;
 
-        // The event loop may check its clock just before the limit, and then still apply one more entry with its put and the versions it drops.
+        // The event loop may check its clock just before the limit and then apply one more entry. Allow for that entry's put and dropped versions.
         long mostUs = Applier.SliceUs + ((2 + Applier.VersionsAtOnce) * _usPerStep);
         Require.That(spentUs <= mostUs, $"{machine.Id} applies for {spentUs} µs without looking at its inputs, but the limit is {mostUs} µs");
         if (replica.HasWork)

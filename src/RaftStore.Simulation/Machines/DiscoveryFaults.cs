@@ -2,32 +2,32 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Machines;
 
-/// <summary>The faults that get in the way while machines bootstrap a cluster and know only a DNS name and the number of initial members. Drawn like a
-/// <see cref="FaultProfile"/>, from a random stream of its own.</summary>
+/// <summary>The faults injected while machines bootstrap a cluster by DNS discovery. They are drawn like a <see cref="FaultProfile"/>, but from a separate
+/// random stream.</summary>
 public sealed record DiscoveryFaults
 {
     /// <summary>One run in this many is bootstrapped by discovery.</summary>
     private const int OneIn = 3;
 
-    /// <summary>Machines beyond the expected number. Any machine may become an initial member, and the remaining machines join.</summary>
+    /// <summary>The number of machines in addition to the initial members. Any machine may become an initial member, and the remaining machines join.</summary>
     public int Spares { get; init; }
 
-    /// <summary>How long after the first machine another one may start, in milliseconds.</summary>
+    /// <summary>The maximum delay between the start of the first machine and the start of any other machine, in milliseconds.</summary>
     public int MaxStartLateMs { get; init; }
 
     /// <summary>How many addresses in a thousand are missing from a DNS response.</summary>
     public int NameMissingPerMille { get; init; }
 
-    /// <summary>How many responses in a thousand contain an address whose machine is gone, has moved or belongs to another program.</summary>
+    /// <summary>How many responses in a thousand contain a stale address: the machine is gone or has moved, or another program listens there.</summary>
     public int NameStalePerMille { get; init; }
 
-    /// <summary>Whether each machine gets only the addresses of its own half, as if there were two DNS servers that do not know of each other.</summary>
+    /// <summary>Whether DNS is split in two: each machine gets only the addresses of its own half of the machines.</summary>
     public bool NameShowsHalves { get; init; }
 
     /// <summary>How many DNS queries in a thousand fail.</summary>
     public int NameFailedPerMille { get; init; }
 
-    /// <summary>How late a DNS response may come, in milliseconds.</summary>
+    /// <summary>The maximum delay of a DNS response, in milliseconds.</summary>
     public int MaxNameLateMs { get; init; }
 
     /// <summary>Mean time between network cuts between machines, in milliseconds; 0 for none. Additional cuts, crashes and disk losses are timed to hit a
@@ -43,9 +43,9 @@ public sealed record DiscoveryFaults
     /// <summary>Maximum duration of these faults, in milliseconds. After that, a cluster must form.</summary>
     public required int FaultyMs { get; init; }
 
-    /// <summary>The faults that a seed draws; null if its initial members know each other.</summary>
+    /// <summary>Draws the faults for a seed; null if the run uses a static list of initial members.</summary>
     /// <param name="seed">The seed of the run.</param>
-    /// <param name="mayChange">Whether members may come and go in this run.</param>
+    /// <param name="mayChange">Whether the membership may change in this run.</param>
     public static DiscoveryFaults? Draw(ulong seed, bool mayChange)
     {
         RandomStream random = new(seed, "troubles of a founding");

@@ -3,8 +3,8 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Machines;
 
-/// <summary>The faults of a run and their strength. The seed switches each fault on or off independently: a run with a few strong faults finds bugs that a
-/// run with all of them hides ("swarm testing", Groce et al., ISSTA 2012).</summary>
+/// <summary>The faults of a run and their strength. The seed switches each fault on or off independently, because a few strong faults expose bugs that enabling
+/// all faults would hide ("swarm testing", Groce et al., ISSTA 2012).</summary>
 public sealed record FaultProfile
 {
     /// <summary>The number of machines in the cluster.</summary>
@@ -38,7 +38,7 @@ public sealed record FaultProfile
     /// <summary>How many log writes in a thousand hang, for up to three seconds.</summary>
     public required int DiskStallPerMille { get; init; }
 
-    /// <summary>How many loop iterations in a thousand start late, because the thread is syncing the log, applying entries or answering callers.</summary>
+    /// <summary>How many loop iterations in a thousand start late, because the thread is syncing the log, applying entries or completing requests.</summary>
     public int LoopStallPerMille { get; init; }
 
     /// <summary>How long an event loop takes for each version that its state machine writes or drops, in microseconds; 0 for no time.</summary>
@@ -50,7 +50,7 @@ public sealed record FaultProfile
     /// <summary>Bytes of log after which a snapshot is due; small, so that short runs take snapshots too.</summary>
     public required long SnapshotLogBytes { get; init; }
 
-    /// <summary>Bytes of log kept for members that are behind, even if a snapshot covers them.</summary>
+    /// <summary>Bytes of log retained for lagging members, even if a snapshot covers those entries.</summary>
     public long KeptLogBytes { get; init; }
 
     /// <summary>Bytes of applied entries that a leader keeps for followers that are behind.</summary>
@@ -62,7 +62,7 @@ public sealed record FaultProfile
     /// <summary>Mean time between losses of a whole disk, in milliseconds; 0 for none. Only in runs with membership changes.</summary>
     public required int WipeEveryMs { get; init; }
 
-    /// <summary>Whether one machine is made to believe that its state is wrong. Only if the membership is fixed and enough other machines may lead.</summary>
+    /// <summary>Whether one machine is made to believe that its state is wrong. Requires a fixed membership and enough other machines that can lead.</summary>
     public required bool FalsifiesHashes { get; init; }
 
     /// <summary>Whether one machine's state is corrupted. It has the same preconditions as <see cref="FalsifiesHashes"/>; no run has both faults.</summary>
@@ -71,7 +71,7 @@ public sealed record FaultProfile
     /// <summary>Operations that all clients together start per virtual second; 0 if each client waits a random time after its last response.</summary>
     public int OperationsPerSecond { get; init; }
 
-    /// <summary>How the initial members find each other, and what hinders them; null if they know each other from the start.</summary>
+    /// <summary>The faults during DNS discovery; null if the run uses a static list of initial members.</summary>
     public DiscoveryFaults? Discovery { get; init; }
 
     /// <summary>The fault profile of a seed.</summary>

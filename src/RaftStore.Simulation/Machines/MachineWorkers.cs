@@ -2,8 +2,8 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Machines;
 
-/// <summary>The workers that a machine has in addition to its event loop: the log writer, the snapshot worker, and the reader for followers that are behind.
-/// The world's events decide when each gets access to the disk.</summary>
+/// <summary>A machine's background workers: the log writer, the snapshot worker, and the log reader for lagging followers. Simulation events decide when each
+/// worker accesses the disk.</summary>
 internal sealed class MachineWorkers
 {
     private const long MaxStallUs = 3_000_000;

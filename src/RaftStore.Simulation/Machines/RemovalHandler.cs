@@ -2,13 +2,13 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Machines;
 
-/// <summary>How a process learns that its member was removed, and stops.</summary>
+/// <summary>Simulates how a process learns of its removal from the cluster and then stops.</summary>
 internal sealed class RemovalHandler
 {
     /// <summary>The product checks its event loop's status ten times a second, and then shuts down normally.</summary>
     private const long MaxLeavingUs = 150_000;
 
-    /// <summary>A connection to some member is replaced once in this many ticks: every three seconds.</summary>
+    /// <summary>On average, one peer connection is reopened every this many ticks (three seconds).</summary>
     private const int DialOneInTicks = 300;
 
     private readonly World _world;
@@ -37,8 +37,8 @@ internal sealed class RemovalHandler
         }
     }
 
-    /// <summary>Called on each tick. Occasionally simulates a new connection to a peer, which refuses the handshake if it knows that this member was
-    /// removed.</summary>
+    /// <summary>Called on each tick. Occasionally simulates a new connection to a peer. A peer that knows of this member's removal rejects the
+    /// handshake.</summary>
     public void Dial()
     {
         if (_random.OneIn(DialOneInTicks) && !_machine.IsPaused && _world.DrawRunning(_random) is { IsPaused: false } peer

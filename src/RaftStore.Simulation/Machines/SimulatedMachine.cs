@@ -5,8 +5,8 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Machines;
 
-/// <summary>A machine: its disk, its clock, and its process, which runs the product's own code from the event loop down. The world's events decide when the
-/// event loop runs, when the log writer gets access to the disk, and whether that succeeds.</summary>
+/// <summary>A machine with a disk, a clock and a process. The process runs the product's own event loop and all layers below it. Simulation events decide when
+/// the event loop runs, when the log writer accesses the disk, and whether the write succeeds.</summary>
 internal sealed class SimulatedMachine : IPeerTransport
 {
     public const string DataPath = "/data";
@@ -69,7 +69,7 @@ internal sealed class SimulatedMachine : IPeerTransport
     /// <summary>True once the machine has learned that it was removed. It never starts again.</summary>
     public bool HasLeft { get; private set; }
 
-    /// <summary>True if the machine stays off after the healing.</summary>
+    /// <summary>True if the machine stays off after the faults have ended.</summary>
     public bool IsOffForGood { get; private set; }
 
     /// <summary>True once the machine's disk was damaged. From then on, the node may refuse to start.</summary>
@@ -96,7 +96,7 @@ internal sealed class SimulatedMachine : IPeerTransport
 
     public bool IsPaused { get; private set; }
 
-    /// <summary>Counts the starts and ends of the process. Events scheduled for an earlier incarnation do not happen.</summary>
+    /// <summary>Counts the starts and ends of the process. Events scheduled for an earlier incarnation are skipped.</summary>
     public int Incarnation { get; private set; }
 
     /// <summary>The machine's own monotonic clock, in milliseconds.</summary>
@@ -244,7 +244,7 @@ internal sealed class SimulatedMachine : IPeerTransport
         Schedule(Math.Max(delayUs, ApplyDelay.LeftUs), _runLoop);
     }
 
-    /// <summary>Schedules a loop iteration for when the event loop's thread wakes up, or has finished its other work.</summary>
+    /// <summary>Schedules a loop iteration after a delay that simulates the thread waking up or finishing other work.</summary>
     public void ScheduleLoopSoon()
     {
         long delayUs = _random.Between(1, MaxLoopDelayUs);

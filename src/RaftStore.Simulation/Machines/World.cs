@@ -4,10 +4,10 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Machines;
 
-/// <summary>The machines of a run, their network, and virtual time. The abstract methods are where a run adds faults, clients and invariants.</summary>
+/// <summary>The machines of a run, their network, and virtual time. A run overrides the abstract methods to add faults, clients and invariants.</summary>
 internal abstract class World
 {
-    /// <summary>A cluster never gives out this id or a higher one.</summary>
+    /// <summary>A cluster never assigns this id or a higher one.</summary>
     public const uint FirstForeignId = 1_000_000;
 
     private readonly List<SimulatedMachine> _machines = [];
@@ -78,7 +78,7 @@ internal abstract class World
         return machine;
     }
 
-    /// <summary>From now on this machine is the member that its identity names.</summary>
+    /// <summary>Makes the machine a member with the given identity.</summary>
     public void Admit(SimulatedMachine machine, NodeIdentity identity)
     {
         machine.WriteFirstIdentity(identity);
@@ -95,7 +95,7 @@ internal abstract class World
         OnBootstrapped();
     }
 
-    /// <summary>Starts a machine as the initial member that the identity names.</summary>
+    /// <summary>Starts a machine as an initial member with the given identity.</summary>
     public void AddInitialMember(SimulatedMachine machine, NodeIdentity identity)
     {
         machine.AssumeIdentity(identity);
@@ -103,7 +103,7 @@ internal abstract class World
         machine.Start();
     }
 
-    /// <summary>An initial member is lost before it ever ran as a member: its id is never given out again.</summary>
+    /// <summary>Records that an initial member was lost before it ever ran. Its id is never assigned again.</summary>
     public void LoseInitialMember(SimulatedMachine machine, NodeId id)
     {
         machine.MarkLost(id);
@@ -116,7 +116,7 @@ internal abstract class World
     /// <summary>Runs a step of a process while disk faults are injected. Returns false if a fault ended the process.</summary>
     public abstract bool TryRun(SimulatedMachine machine, Action work);
 
-    /// <summary>Runs one iteration of a machine's event loop; false if that ended the process.</summary>
+    /// <summary>Runs one iteration of a machine's event loop; returns false if the process ended.</summary>
     public abstract bool TryRunLoop(SimulatedMachine machine);
 
     /// <summary>Called when a starting node has read its disk.</summary>

@@ -34,7 +34,7 @@ internal sealed class AdminOperation
         => new(machine, changesVoters: false, machine.Replica!.RepairAsync(member, trusts, machine.NowMs + timeoutMs), ended);
 
     /// <summary>Checks whether the given machine has responded to this operation.</summary>
-    /// <returns>True if the operation is over and its caller has been told.</returns>
+    /// <returns>True if the operation has completed and its caller has been notified.</returns>
     public bool Poll(SimulatedMachine machine)
     {
         if (machine != _machine || _task is not { IsCompleted: true, Result: AdminOutcome outcome })
@@ -46,7 +46,7 @@ internal sealed class AdminOperation
         return true;
     }
 
-    /// <summary>Called when the machine has stopped, so that no response will come.</summary>
+    /// <summary>Called when the machine has stopped and will not respond.</summary>
     /// <returns>True if this operation was waiting for the stopped machine.</returns>
     public bool MachineEnded(SimulatedMachine machine)
     {

@@ -4,8 +4,8 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Membership;
 
-/// <summary>Decides which machines may be lost permanently. Every configuration that may be in force, or may come into force by itself, must keep a majority of
-/// its voters, and of both sets if it is joint. So a cluster that still gets stuck has a bug, not bad luck.</summary>
+/// <summary>Decides which machines may be lost permanently. Every configuration that is or may automatically become active must keep a quorum (of both voter
+/// sets, if joint). So a stuck cluster always indicates a bug.</summary>
 internal sealed class FaultBudget
 {
     private readonly World _world;
@@ -21,7 +21,7 @@ internal sealed class FaultBudget
         _random = new RandomStream(world.Seed, "atlas");
     }
 
-    /// <summary>True if the cluster can do without these machines and all those already lost.</summary>
+    /// <summary>True if the cluster can tolerate losing these machines in addition to the machines already lost.</summary>
     public bool CanLose(IReadOnlyCollection<SimulatedMachine> machines)
     {
         return PossibleVoters()
@@ -43,7 +43,7 @@ internal sealed class FaultBudget
         return true;
     }
 
-    /// <summary>Draws the machines that stay broken in the second phase: none, or as many as the cluster can do without.</summary>
+    /// <summary>Draws the machines that stay broken in the second phase: none, or as many as the cluster can tolerate.</summary>
     public IReadOnlyList<SimulatedMachine> DrawPermanentFailures()
     {
         List<SimulatedMachine> broken = [];
@@ -67,7 +67,7 @@ internal sealed class FaultBudget
         return broken;
     }
 
-    /// <summary>The last committed configuration, and every newer one in a machine's log. Any elected leader uses one of these configurations.</summary>
+    /// <summary>The last committed configuration, and every newer configuration in a machine's log. Any elected leader uses one of them.</summary>
     private IEnumerable<Configuration> PossibleConfigurations()
     {
         (long index, Configuration committed) = _invariants.CommittedConfiguration;

@@ -11,7 +11,7 @@ internal sealed class JoiningNode
     private const long MaxAskEveryUs = 800_000;
     private const long TimeoutMs = 4_000;
 
-    /// <summary>In one of this many successful joins, the machine loses power before it gets the response, and retries later.</summary>
+    /// <summary>In one out of this many successful joins, the machine loses power before it gets the response, and retries later.</summary>
     private const int ForgetOneIn = 4;
 
     private readonly World _world;
@@ -59,7 +59,7 @@ internal sealed class JoiningNode
             return;
         }
 
-        // A node that asks again, or that an operator has already added, gets the existing member.
+        // If this is a retry, or an operator has already added the node, update the existing member.
         MembershipChange change = present is not null && (members.IsLearner(present.Id) || present.Instance == instance)
             ? new UpdateMember(present.Id, _machine.Address, null, instance)
             : new AddLearner(_machine.Name, _machine.Address, string.Empty, _autoPromote, _replaces, instance);
@@ -75,7 +75,7 @@ internal sealed class JoiningNode
         {
             case AdminResult.NameOrAddressTaken when IsLost(outcome.Member):
             case AdminResult.ClaimedByAnother when IsLost(outcome.Member) || _world.Machine(outcome.Member) is null:
-                // The name belongs to a member whose disk is gone, or that a lost machine had added. An operator removes or replaces that member.
+                // The name is taken by a member that lost its disk, or by a learner that a lost machine claimed. An operator removes or replaces that member.
                 _world.Coverage.Hit("wiped node refused");
                 _replaces = outcome.Result == AdminResult.NameOrAddressTaken ? outcome.Member : NodeId.None;
                 _membership.RemoveLostMember(outcome.Member, isLearner: outcome.Result == AdminResult.ClaimedByAnother);

@@ -11,8 +11,8 @@ internal sealed class MembershipWorkload
 {
     private const int Operators = 2;
 
-    /// <summary>How long a request may still take effect after the operator stopped waiting for it, in microseconds. This is longer than a frame can be held
-    /// back, and longer than a paused leader with the request in its queue remains leader.</summary>
+    /// <summary>How long a request may still take effect after the operator stopped waiting for it, in microseconds. This exceeds both the longest frame delay
+    /// and the time that a paused leader can stay leader with the request queued.</summary>
     private const long LingerUs = 3_000_000;
 
     private readonly World _world;
@@ -38,7 +38,7 @@ internal sealed class MembershipWorkload
         }
     }
 
-    /// <summary>Decides what may be broken without breaking the cluster permanently.</summary>
+    /// <summary>Decides which machines may be lost without permanent loss of quorum.</summary>
     public FaultBudget Budget { get; }
 
     /// <summary>True while a request may still remove or add voters.</summary>
@@ -62,7 +62,7 @@ internal sealed class MembershipWorkload
     /// <summary>Records that an admin operation has started.</summary>
     public void Run(AdminOperation operation) => _operations.Add(operation);
 
-    /// <summary>Makes a machine with an empty disk join. Each request goes to a machine that the callback draws, by default any running one.</summary>
+    /// <summary>Makes a machine with an empty disk join. The callback picks the target of each join request; the default is any running machine.</summary>
     public void Join(SimulatedMachine machine, bool autoPromote, NodeId replaces, Func<RandomStream, SimulatedMachine?>? drawAsked = null)
     {
         JoiningNode joiner = new(_world, this, _invariants, machine, autoPromote, replaces, drawAsked ?? _world.DrawRunning);
@@ -143,7 +143,7 @@ internal sealed class MembershipWorkload
         LoseDisk(victim);
     }
 
-    /// <summary>A disk is lost: the machine comes back with an empty one under its name, and joins again.</summary>
+    /// <summary>Simulates a disk loss. The machine restarts under the same name with an empty disk, and joins again.</summary>
     public void LoseDisk(SimulatedMachine victim)
     {
         NoteDiskLoss();
@@ -154,7 +154,7 @@ internal sealed class MembershipWorkload
     /// <summary>Records that a disk is lost or may be lost, so that no voters are removed for a while.</summary>
     public void NoteDiskLoss() => _wipedUs = _world.Events.NowUs;
 
-    // The machine comes back under its old name as if nothing had happened: as an initial member if it was one, and later with --join.
+    // Restarts the machine under its old name. A former initial member first tries to bootstrap again. Then the machine uses --join.
     private void Return(SimulatedMachine lost)
     {
         if (_world.InitialMembers.FindByName(lost.Name) is not null)

@@ -5,7 +5,7 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Membership;
 
-/// <summary>An operator who looks after the cluster, one admin operation at a time, through any node that answers.</summary>
+/// <summary>An operator who runs one admin operation at a time, through any node that responds.</summary>
 internal sealed class Operator
 {
     private const int MaxMembers = 7;
@@ -102,7 +102,7 @@ internal sealed class Operator
         return true;
     }
 
-    // Transfers leadership to any member, even one that is down, lags or does not vote.
+    // Transfers leadership to any member, even if that member is down, lagging or a learner.
     private bool Transfer(SimulatedMachine asked, Configuration members)
     {
         NodeId target = _random.OneIn(4) ? NodeId.None : Any(members).Id;

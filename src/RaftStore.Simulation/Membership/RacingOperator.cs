@@ -5,8 +5,8 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Membership;
 
-/// <summary>Sends a leader requests at the worst moments: when its term has no committed entry, and during another change. It asks the core directly, since the
-/// event loop would hold the request until it can succeed.</summary>
+/// <summary>Sends a leader requests at the worst moments: when its term has no committed entry, and during another change. It calls the Raft core directly,
+/// because the event loop would hold the request until it can succeed.</summary>
 internal sealed class RacingOperator
 {
     private const int AsksOneIn = 3;
@@ -41,7 +41,7 @@ internal sealed class RacingOperator
         machine.ScheduleLoop(0);
     }
 
-    // Draws only changes that cannot cost the cluster its quorum, because the change may succeed after all.
+    // Draws only changes that preserve the quorum, because the leader might accept the change.
     private MembershipChange Draw(Configuration members)
     {
         Member any = members.Members[_random.Below(members.Members.Length)];

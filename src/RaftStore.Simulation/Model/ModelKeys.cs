@@ -16,7 +16,7 @@ internal sealed class ModelKeys
     /// <summary>Cluster time of the current entry.</summary>
     public long NowMs { get; private set; }
 
-    /// <summary>The rules in force. Before version 3, the changes of a revision are ordered by key.</summary>
+    /// <summary>The active rules version. Before version 3, the changes of a revision are ordered by key.</summary>
     public RulesVersion Rules { get; set; } = RulesVersion.V1;
 
     /// <summary>The items that currently exist, ordered by key.</summary>
@@ -52,7 +52,7 @@ internal sealed class ModelKeys
         return item.Version;
     }
 
-    /// <param name="expiredLease">The lease whose expiry deletes the key; 0 if a client does.</param>
+    /// <param name="expiredLease">The lease whose expiry deletes the key; 0 if a client deletes the key.</param>
     public void Delete(KvItem item, long expiredLease)
     {
         _live.Remove(Encoding.ASCII.GetString(item.Key.Span));

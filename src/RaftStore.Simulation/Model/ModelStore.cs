@@ -9,11 +9,11 @@ namespace RaftStore.Simulation.Model;
 internal readonly record struct ModelResult(KvStatus Status, long Revision, long Version, long Lease);
 
 /// <summary>A lease of the model.</summary>
-/// <param name="SettledUpTo">If the lease is a session: writes with sequence numbers up to this one are refused.</param>
+/// <param name="SettledUpTo">For a session, writes with a sequence number up to this value are rejected.</param>
 internal sealed record ModelLease(long Id, long TtlMs, long EndMs, bool IsSingleKey, long SettledUpTo = 0);
 
 /// <summary>A naive store with transactions, leases, sessions and one lock. It shares only the decoders with the real store. It supports only the commands that
-/// the workload sends, and enforces no limits, because no run reaches them.</summary>
+/// the workload sends, and enforces no limits, because no run would reach them.</summary>
 internal sealed class ModelStore(Coverage coverage)
 {
     /// <summary>The only lock.</summary>

@@ -8,19 +8,19 @@ internal sealed class Link
     /// <summary>The number of partitions that block this link.</summary>
     public int Partitions { get; set; }
 
-    /// <summary>True while the sender uses connections that the receiver no longer has: everything it sends vanishes.</summary>
+    /// <summary>True while the sender still uses connections that the receiver has closed. All frames sent on them are lost.</summary>
     public bool IsHalfOpen { get; set; }
 
     /// <summary>The capacity of each connection in bytes per second; 0 for no limit.</summary>
     public long BytesPerSecond { get; set; }
 
-    /// <summary>When a frame was last lost, refused, overtaken or repeated, or the connections were replaced; -1 if never.</summary>
+    /// <summary>When a frame was last lost, refused, reordered or duplicated, or the connections were replaced; -1 if never.</summary>
     public long LastFaultUs { get; set; } = -1;
 
     /// <summary>The connections by channel.</summary>
     public Connection[] Connections { get; } = [.. Enumerable.Range(0, Channels).Select(_ => new Connection())];
 
-    /// <summary>Replaces the connections: the sender notices that the old ones are dead. Frames in flight on an old one may still arrive.</summary>
+    /// <summary>Replaces the connections, as when the sender detects that they are dead. Frames in flight on the old connections may still arrive.</summary>
     public void Reconnect()
     {
         IsHalfOpen = false;

@@ -13,7 +13,7 @@ public enum LinkFaultKinds
     /// <summary>One machine that cannot receive, cannot send, or both.</summary>
     Isolate = 2,
 
-    /// <summary>Nothing gets from one machine to another, but the way back is open.</summary>
+    /// <summary>Frames from one machine to another are dropped, but the reverse direction works.</summary>
     OneWay = 4,
 
     /// <summary>Two groups that cannot reach each other, and one machine that reaches both.</summary>
@@ -25,12 +25,12 @@ public enum LinkFaultKinds
     /// <summary>Some machines are cut off one by one, and come back in a different order.</summary>
     Swizzle = 32,
 
-    /// <summary>One side uses a dead connection; everything it sends vanishes until the fault is noticed.</summary>
+    /// <summary>One side uses a dead connection; its frames are lost until it detects the fault.</summary>
     HalfOpen = 64,
 
     /// <summary>A link with very little capacity.</summary>
     Narrow = 128,
 
-    /// <summary>Connections are replaced while frames of the old ones are still in flight.</summary>
+    /// <summary>Connections are replaced while frames on the old connections are still in flight.</summary>
     Reconnect = 256,
 }

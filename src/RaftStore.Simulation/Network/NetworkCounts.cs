@@ -15,7 +15,7 @@ public sealed class NetworkCounts
     /// <summary>Frames that a partition blocked.</summary>
     public long Cut { get; internal set; }
 
-    /// <summary>Frames that vanished in a half-open connection.</summary>
+    /// <summary>Frames that were lost on a half-open connection.</summary>
     public long Vanished { get; internal set; }
 
     /// <summary>Frames that were queued because the link's bandwidth was limited.</summary>

@@ -2,14 +2,14 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Network;
 
-/// <summary>Carries encoded frames between machines: late, twice, out of order or not at all. Each ordered pair of machines has its own link, which can be
-/// cut, narrow or half-open, so one-way faults are possible.</summary>
+/// <summary>Carries encoded frames between machines, and may delay, duplicate, reorder or drop them. Each direction between two machines has its own link, so
+/// one-way faults are possible. A link can be cut, throttled or half-open.</summary>
 public sealed class SimulatedNetwork
 {
     private const long MinDelayUs = 20;
     private const long MaxSlowUs = 500_000;
 
-    /// <summary>A frame that would leave later than this is refused, as by a full queue.</summary>
+    /// <summary>The maximum queueing delay. A frame that would wait longer is refused, as if the queue were full.</summary>
     private const long MaxQueuedUs = 2_000_000;
 
     private readonly EventHeap _events;
@@ -60,10 +60,10 @@ public sealed class SimulatedNetwork
     /// <summary>Limits the capacity of each connection in a direction, in bytes per second; 0 for no limit.</summary>
     public void Narrow(NodeId from, NodeId to, long bytesPerSecond) => LinkOf(from, to).BytesPerSecond = bytesPerSecond;
 
-    /// <summary>Until <see cref="Reconnect"/>, the sender uses dead connections, and everything it sends vanishes.</summary>
+    /// <summary>Until <see cref="Reconnect"/>, the sender uses dead connections, and all its frames are lost.</summary>
     public void HalfOpen(NodeId from, NodeId to) => LinkOf(from, to).IsHalfOpen = true;
 
-    /// <summary>Replaces the connections of a direction. Frames of the old ones may still be in flight, and may be overtaken.</summary>
+    /// <summary>Replaces the connections of a direction. Frames in flight on the old connections may arrive after newer frames.</summary>
     public void Reconnect(NodeId from, NodeId to) => MakeAnew(LinkOf(from, to));
 
     /// <summary>Called when a process has restarted. The machines that were connected to the previous process reconnect.</summary>

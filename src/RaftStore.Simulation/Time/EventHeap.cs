@@ -6,12 +6,12 @@ namespace RaftStore.Simulation.Time;
 /// were scheduled.</summary>
 public sealed class EventHeap
 {
-    /// <summary>Four children per node: the heap is half as deep as a binary one, and the four are adjacent in memory.</summary>
+    /// <summary>Four children per node: the heap is half as deep as a binary heap, and siblings are adjacent in memory.</summary>
     private const int Children = 4;
 
     private readonly RandomStream _tieBreaks;
 
-    // Actions are stored separately from their times, so that the heap's moving entries hold no references, and the garbage collector need not track them.
+    // Actions are stored outside the heap array. Heap entries then hold no references, so the garbage collector need not track their moves.
     private Planned[] _heap = new Planned[64];
     private Action?[] _happenings = new Action?[64];
     private int[] _freePlaces = new int[64];

@@ -1,12 +1,12 @@
 namespace RaftStore.Simulation.Time;
 
-/// <summary>A stream of pseudo-random numbers that depends only on a seed and a name, so that one subsystem's draws never affect another's. SplitMix64
-/// (Steele, Lea and Flood, "Fast splittable pseudorandom number generators", OOPSLA 2014).</summary>
+/// <summary>A stream of pseudo-random numbers that depends only on a seed and a name, so that one subsystem's draws never affect another's. The algorithm is
+/// SplitMix64 (Steele, Lea and Flood, "Fast splittable pseudorandom number generators", OOPSLA 2014).</summary>
 public sealed class RandomStream
 {
     private ulong _state;
 
-    /// <summary>Creates the stream called <paramref name="name"/> in the run of <paramref name="seed"/>.</summary>
+    /// <summary>Creates the stream for <paramref name="name"/> and <paramref name="seed"/>.</summary>
     public RandomStream(ulong seed, string name)
     {
         _state = seed;

@@ -5,7 +5,7 @@ namespace RaftStore.Simulation.Tracing;
 /// <summary>A simulated run broke a rule. The message names the rule, the virtual time and the seed.</summary>
 public sealed class SimulationFailureException : Exception
 {
-    /// <summary>Names the rule, with the numbers that show the violation.</summary>
+    /// <summary>Creates the exception. The message names the rule and the values that violate it.</summary>
     public SimulationFailureException(string message, Exception? inner = null)
         : base(message, inner)
     {
@@ -15,7 +15,7 @@ public sealed class SimulationFailureException : Exception
 /// <summary>The simulator's assertions.</summary>
 internal static class Require
 {
-    /// <summary>Returns only if the rule holds; the message is built only if it does not.</summary>
+    /// <summary>Throws if the rule does not hold. The message is built only on failure.</summary>
     public static void That(bool holds, [InterpolatedStringHandlerArgument(nameof(holds))] ref Invariant.Message message)
     {
         if (!holds)
@@ -24,7 +24,7 @@ internal static class Require
         }
     }
 
-    /// <summary>Returns only if the rule holds.</summary>
+    /// <summary>Throws if the rule does not hold.</summary>
     public static void That(bool holds, string message)
     {
         if (!holds)

@@ -2,8 +2,8 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Tracing;
 
-/// <summary>What happened in a run: a hash over everything, which is the same for equal runs in any process, and the last lines of the trace for failure
-/// messages.</summary>
+/// <summary>Records a run as a hash of all events, and keeps the last trace lines for failure messages. Identical runs have the same hash in any
+/// process.</summary>
 public sealed class Trace
 {
     private const int MaxLines = 120;

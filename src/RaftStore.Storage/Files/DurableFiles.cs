@@ -1,16 +1,16 @@
 namespace RaftStore.Storage.Files;
 
-/// <summary>Writes files that appear under their name complete and durable, or not at all.</summary>
+/// <summary>Writes files atomically. A file appears under its final name only when it is complete and durable.</summary>
 internal static class DurableFiles
 {
     /// <summary>The suffix of unfinished files. Such files are ignored, and the next start removes or overwrites them.</summary>
     internal const string TemporarySuffix = ".tmp";
 
-    /// <summary>The path of a file in a directory, as <see cref="IFileSystem"/> writes it.</summary>
+    /// <summary>The path of a file in a directory, in the format that <see cref="IFileSystem"/> uses.</summary>
     internal static string Combine(string directory, string name) => directory.EndsWith('/') ? directory + name : directory + "/" + name;
 
-    /// <summary>Creates a directory and its missing parents, and syncs the parent of each. If a power failure could remove the directory, the node would
-    /// believe that it is new, or that it has no snapshots.</summary>
+    /// <summary>Creates a directory and its missing parents, and syncs the parent of each. Without these syncs, a power failure could remove the directory. The
+    /// node would then assume that it is new, or that it has no snapshots.</summary>
     internal static void CreateDirectory(IFileSystem files, string path)
     {
         string? parent = Path.GetDirectoryName(path);
@@ -40,7 +40,7 @@ internal static class DurableFiles
         files.SyncDirectory(directory);
     }
 
-    /// <summary>Creates a temporary file, replacing one that an earlier process left behind.</summary>
+    /// <summary>Creates a temporary file, replacing any that an earlier process left behind.</summary>
     internal static IFile CreateOrReplace(IFileSystem files, string path)
     {
         if (files.FileExists(path))
@@ -64,8 +64,8 @@ internal static class DurableFiles
     }
 
     /// <summary>Reads a whole file.</summary>
-    /// <exception cref="DataDirectoryException">The file is longer than <paramref name="maxLengthBytes"/>, so it cannot be the expected file. Nothing is
-    /// allocated for it.</exception>
+    /// <exception cref="DataDirectoryException">The file is longer than <paramref name="maxLengthBytes"/>, so it cannot be the expected file. No memory is
+    /// allocated in that case.</exception>
     internal static byte[] ReadAll(IFileSystem files, string path, int maxLengthBytes)
     {
         using IFile file = files.Open(path, FileOpenMode.Read);

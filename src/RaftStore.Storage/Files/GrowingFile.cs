@@ -1,8 +1,8 @@
 namespace RaftStore.Storage.Files;
 
-/// <summary>Writes a file of any size from start to end, and syncs it as it grows. A single sync at the end could keep a slow disk busy for minutes,
-/// and the log's own syncs would wait behind it.</summary>
-/// <param name="file">The file, which this object then owns.</param>
+/// <summary>Writes a file of any size from start to end, and syncs it as it grows. A single sync at the end could keep a slow disk busy for minutes, and the
+/// log's own syncs would wait behind it.</summary>
+/// <param name="file">The file. This object takes ownership of it.</param>
 internal sealed class GrowingFile(IFile file) : IDisposable
 {
     /// <summary>Maximum unsynced bytes. A disk that writes 100 MiB/s syncs this much in 20 ms. With a lower limit, a spinning disk would lose half its
@@ -31,9 +31,9 @@ internal sealed class GrowingFile(IFile file) : IDisposable
         }
     }
 
-    /// <summary>Rewrites the part of the file that an earlier process left after the bytes written so far. That part may be in the page cache and marked as
-    /// clean, yet not be on the disk.</summary>
-    /// <param name="leftBytes">Where the earlier process's part ends.</param>
+    /// <summary>Rewrites the bytes that an earlier process left beyond the current position. Those bytes may be marked clean in the page cache without being on
+    /// the disk.</summary>
+    /// <param name="leftBytes">The offset at which those bytes end.</param>
     internal void RewriteExisting(long leftBytes)
     {
         byte[] piece = new byte[Math.Clamp(leftBytes - WrittenBytes, 0, MaxUnsyncedBytes)];

@@ -16,8 +16,8 @@ public enum FileOpenMode
 
 /// <summary>The file operations that RaftStore needs. <see cref="FileSystems.Default"/> is the local disk. Paths are absolute or relative, and <c>/</c>
 /// separates their parts.</summary>
-/// <remarks>An implementation must report every error, especially a failed sync. Failures are <see cref="StorageIoException"/>, which names operation, path,
-/// offset and errno.</remarks>
+/// <remarks>An implementation must report every error, especially a failed sync. Failures are <see cref="StorageIoException"/>, which includes the operation,
+/// path, offset and errno.</remarks>
 public interface IFileSystem
 {
     /// <summary>Opens or creates a file.</summary>
@@ -29,7 +29,7 @@ public interface IFileSystem
     /// <summary>True if a directory of that name exists.</summary>
     bool DirectoryExists(string path);
 
-    /// <summary>Creates a directory that only its owner may enter (mode 0700), and its missing parents; does nothing if it exists.</summary>
+    /// <summary>Creates a directory with mode 0700, and its missing parents. Does nothing if the directory exists.</summary>
     void CreateDirectory(string path);
 
     /// <summary>The names (without path) of the files in a directory, in ordinal order.</summary>
@@ -48,7 +48,7 @@ public interface IFileSystem
     /// <summary>Removes an empty directory. Durable only after <see cref="SyncDirectory"/>.</summary>
     void DeleteDirectory(string path);
 
-    /// <summary>Makes the names in a directory durable: files created, renamed and removed in it.</summary>
+    /// <summary>Syncs a directory, so that all creations, renames and deletions in it are durable.</summary>
     void SyncDirectory(string directory);
 
     /// <summary>Free bytes for files in that directory, as reported by the system; <c>long.MaxValue / 2</c> if there is no limit.</summary>
@@ -72,7 +72,7 @@ public interface IFile : IDisposable
     /// <summary>Writes all of <paramref name="source"/>, extending the file if necessary. Not durable before <see cref="DataSync"/>.</summary>
     void Write(long offsetBytes, ReadOnlySpan<byte> source);
 
-    /// <summary>Makes all written bytes and the file's length durable (<c>fdatasync</c>). An error is final: earlier writes may or may not be on disk,
-    /// and no later success proves that they are.</summary>
+    /// <summary>Makes all written bytes and the file's length durable (<c>fdatasync</c>). An error is final: earlier writes may or may not be on disk, even if
+    /// a later sync succeeds.</summary>
     void DataSync();
 }

@@ -2,8 +2,8 @@ using System.Runtime.InteropServices;
 
 namespace RaftStore.Storage.Files;
 
-/// <summary>System calls that the log needs and that the base class library either lacks (a directory's fsync, flock) or calls without reporting their errors
-/// (fdatasync). The constants have their Linux values, which are the same on x64 and Arm64.</summary>
+/// <summary>System calls for the log. The base class library lacks some of them (a directory's fsync, flock) and ignores the errors of others (fdatasync). The
+/// constants have their Linux values, which are the same on x64 and Arm64.</summary>
 internal static partial class Libc
 {
     internal const int ReadOnly = 0;

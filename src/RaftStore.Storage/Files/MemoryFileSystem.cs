@@ -13,8 +13,8 @@ public sealed class MemoryFileSystem : IFileSystem
     /// <summary>Maximum bytes of all files together. A write beyond this limit fails as on a full disk. Unlimited by default.</summary>
     public long CapacityBytes { get; set; } = long.MaxValue;
 
-    /// <summary>Called with the path before each sync of a file. It may block to simulate a slow disk, or throw a <see cref="StorageIoException"/> to simulate
-    /// a broken one.</summary>
+    /// <summary>Called with the path before each sync of a file. The callback may block to simulate a slow disk, or throw a <see cref="StorageIoException"/> to
+    /// simulate a disk failure.</summary>
     public Action<string>? BeforeSync { get; set; }
 
     /// <summary>Bytes of all files together.</summary>

@@ -2,17 +2,14 @@ using Microsoft.Win32.SafeHandles;
 
 namespace RaftStore.Storage.Files;
 
-/// <summary>The local disk through the base class library, for development on macOS and Windows. <b>Not for production.</b> It has only been run on
+/// <summary>Accesses the local disk through the base class library, for development on macOS and Windows. <b>Not for production.</b> It has only been run on
 /// Linux.</summary>
-/// <remarks>
-/// It writes the same bytes as <see cref="PosixFileSystem"/>, and the data survives a crash of the process. But it cannot guarantee these things:
+/// <remarks> It writes the same bytes as <see cref="PosixFileSystem"/>, and the data survives a crash of the process. But it has these limitations:
 /// <list type="bullet">
 /// <item>It cannot sync a directory. A power failure may undo the creation, rename or removal of a file, and so lose acknowledged writes or a vote.</item>
 /// <item>On Unix, the library's flush returns normally when <c>fsync</c> fails. A node may acknowledge a write that never reached the disk.</item>
 /// <item>On Windows, a rename may not be atomic, and it fails if its target is open. Files inherit the permissions of their directory.</item>
-/// <item><see cref="TryLock"/> excludes nobody on Unix if <c>DOTNET_SYSTEM_IO_DISABLEFILELOCKING</c> is set.</item>
-/// </list>
-/// </remarks>
+/// <item><see cref="TryLock"/> has no effect on Unix if <c>DOTNET_SYSTEM_IO_DISABLEFILELOCKING</c> is set.</item> </list> </remarks>
 public sealed class PortableFileSystem : IFileSystem
 {
     private const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
@@ -54,7 +51,7 @@ public sealed class PortableFileSystem : IFileSystem
             return;
         }
 
-        // Directory.Move replaces nothing, not even an empty directory.
+        // Directory.Move cannot replace an existing directory, even an empty one.
         if (Directory.Exists(to))
         {
             Directory.Delete(to);
@@ -74,7 +71,7 @@ public sealed class PortableFileSystem : IFileSystem
     /// <inheritdoc/>
     public void DeleteDirectory(string path) => Run("rmdir", path, () => Directory.Delete(path));
 
-    /// <summary>Only checks that the directory exists, because the base class library cannot sync one.</summary>
+    /// <summary>Only checks that the directory exists, because the base class library cannot sync a directory.</summary>
     public void SyncDirectory(string directory) => Run("open", directory, () => File.GetAttributes(directory));
 
     /// <inheritdoc/>
@@ -94,7 +91,7 @@ public sealed class PortableFileSystem : IFileSystem
         }
     }
 
-    /// <summary>True for the paths under which Unix and Windows keep their devices.</summary>
+    /// <summary>True if the path is a Unix or Windows device path.</summary>
     internal static bool IsDevice(string path) =>
         path.Length > 0 && Path.GetFullPath(path).StartsWith(OperatingSystem.IsWindows() ? @"\\.\" : "/dev/", StringComparison.Ordinal);
 

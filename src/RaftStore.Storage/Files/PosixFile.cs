@@ -86,8 +86,8 @@ internal sealed class PosixFile : IFile
         int descriptor = Descriptor;
         while (Libc.FDataSync(descriptor) != 0)
         {
-            // Only a call that was interrupted before it did anything may be repeated. After any other error the kernel may have dropped the dirty
-            // pages and marked them clean, so a second call could falsely report success.
+            // Retry only if a signal interrupted the call. After any other error the kernel may have dropped the dirty pages and marked them clean, so a second
+            // call could falsely report success.
             if (!Libc.WasInterrupted())
             {
                 throw Libc.Failure("fdatasync", _path);
@@ -108,7 +108,7 @@ internal sealed class PosixFile : IFile
     {
         if (_descriptor >= 0)
         {
-            // The result does not matter: whatever had to be durable was synced, and Linux closes the descriptor in any case.
+            // Ignore the result. Data that must be durable is already synced, and Linux closes the descriptor in any case.
             _ = Libc.Close(_descriptor);
             _descriptor = -1;
         }

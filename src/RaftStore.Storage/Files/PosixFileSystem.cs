@@ -2,14 +2,14 @@ using System.Runtime.InteropServices;
 
 namespace RaftStore.Storage.Files;
 
-/// <summary>The disk of a Linux machine. It uses system calls to see every error: the base class library's flush returns normally when fsync fails, and
-/// the library cannot sync a directory. Linux only.</summary>
+/// <summary>The file system for Linux. It makes system calls directly, because the base class library ignores fsync errors and cannot sync a
+/// directory.</summary>
 public sealed class PosixFileSystem : IFileSystem
 {
     private const uint FileMode = 0x180;      // 0600
     private const uint DirectoryMode = 0x1C0; // 0700
 
-    /// <summary>How many symbolic links to follow, as in the kernel.</summary>
+    /// <summary>The maximum number of symbolic links to follow. The kernel has the same limit.</summary>
     private const int MaxLinks = 40;
 
     /// <summary>Checks that this is Linux.</summary>

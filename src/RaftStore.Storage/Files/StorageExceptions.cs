@@ -3,8 +3,8 @@ namespace RaftStore.Storage.Files;
 /// <summary>A storage failure. The message names the file and the offset, and says what to do.</summary>
 public abstract class StorageException : Exception
 {
-    /// <summary>Names the file and the offset.</summary>
-    /// <param name="offsetBytes">-1 if the whole file or directory is meant.</param>
+    /// <summary>Creates the exception for a file and an offset.</summary>
+    /// <param name="offsetBytes">-1 if the error applies to the whole file or directory.</param>
     protected StorageException(string path, long offsetBytes, string message, Exception? inner = null)
         : base(message, inner)
     {
@@ -15,14 +15,14 @@ public abstract class StorageException : Exception
     /// <summary>The file or directory.</summary>
     public string Path { get; }
 
-    /// <summary>The offset in bytes; -1 if the whole file or directory is meant.</summary>
+    /// <summary>The offset in bytes; -1 if the error applies to the whole file or directory.</summary>
     public long OffsetBytes { get; }
 }
 
-/// <summary>The operating system refused an operation. If the operation was a log write or a sync, the node stops (exit code 4).</summary>
+/// <summary>A file system operation failed. If the operation was a log write or a sync, the node stops (exit code 4).</summary>
 public sealed class StorageIoException : StorageException
 {
-    /// <summary>Names the operation and its errno.</summary>
+    /// <summary>Creates the exception for a failed operation and its errno.</summary>
     public StorageIoException(string operation, string path, long offsetBytes, int errno, string reason, Exception? inner = null)
         : base(path, offsetBytes, offsetBytes < 0
             ? $"{operation} of {path} failed: {reason} (errno {errno})"
@@ -35,7 +35,7 @@ public sealed class StorageIoException : StorageException
     /// <summary>The name of the system call.</summary>
     public string Operation { get; }
 
-    /// <summary>The error number as Linux defines it, also on other systems; 0 if unknown.</summary>
+    /// <summary>The error number as Linux defines it, even on other systems; 0 if unknown.</summary>
     public int Errno { get; }
 
     /// <summary>True if the disk is full (ENOSPC or EDQUOT).</summary>
@@ -46,7 +46,7 @@ public sealed class StorageIoException : StorageException
 /// Nothing in it was changed.</summary>
 public sealed class DataDirectoryException : StorageException
 {
-    /// <summary>Names the file, the offset and the reason.</summary>
+    /// <summary>Creates the exception from a file, an offset and a reason.</summary>
     public DataDirectoryException(string path, long offsetBytes, string reason)
         : base(path, offsetBytes, offsetBytes < 0 ? $"{path}: {reason}" : $"{path}, offset {offsetBytes}: {reason}")
     {
@@ -54,7 +54,7 @@ public sealed class DataDirectoryException : StorageException
         Finding = reason;
     }
 
-    /// <summary>Names the file, the offset, the finding, and what the operator should do.</summary>
+    /// <summary>Creates the exception from a file, an offset, a description of the problem, and advice for the operator.</summary>
     public DataDirectoryException(string path, long offsetBytes, string finding, string advice)
         : this(path, offsetBytes, $"{finding}. {advice}")
     {
@@ -64,10 +64,10 @@ public sealed class DataDirectoryException : StorageException
     /// <summary>The message without the path and the offset.</summary>
     public string Reason { get; }
 
-    /// <summary>What is wrong, without advice for an operator. Use it for a file that belongs to no node.</summary>
+    /// <summary>What is wrong, without advice for an operator. Use this for files outside a data directory, such as backups.</summary>
     public string Finding { get; }
 
-    /// <summary>The file, the offset and the finding, without advice about starting. Use it for a running node.</summary>
+    /// <summary>The file, the offset and the finding, without advice about startup. Use this for errors on a running node.</summary>
     public string Diagnosis => OffsetBytes < 0 ? $"{Path}: {Finding}" : $"{Path}, offset {OffsetBytes}: {Finding}";
 }
 

@@ -5,7 +5,7 @@ namespace RaftStore.Storage.Snapshots;
 
 /// <summary>A snapshot inside a file that etcd's client has saved.</summary>
 /// <remarks>The snapshot and the SHA-256 both begin at a multiple of 512 bytes; etcd's client uses that alignment to check that the file is complete.
-/// <code>etcd's database | snapshot | fewer than 512 zeros | i64 snapshot's length | u64 magic "SNAPPAD1" | SHA-256 of all before</code></remarks>
+/// <code>etcd's database | snapshot | fewer than 512 zeros | i64 snapshot's length | u64 magic "SNAPPAD1" | SHA-256 of all preceding bytes</code></remarks>
 public static class EmbeddedSnapshot
 {
     /// <summary>The magic number of etcd's database, at offset 16.</summary>
@@ -25,7 +25,7 @@ public static class EmbeddedSnapshot
         return padding;
     }
 
-    /// <summary>True if etcd's client has saved the file, and its SHA-256 is wrong. The snapshot inside has its own checksums, and may be intact.</summary>
+    /// <summary>True if the file was saved by etcd's client and has a wrong SHA-256. The snapshot inside has its own checksums, and may be intact.</summary>
     /// <exception cref="StorageIoException">The file cannot be read.</exception>
     public static bool IsWrapperDamaged(IFileSystem files, string path)
     {
@@ -46,7 +46,7 @@ public static class EmbeddedSnapshot
         return !piece.AsSpan(0, file.Read(hashAt, piece)).SequenceEqual(hash.GetHashAndReset());
     }
 
-    /// <summary>Finds the snapshot's byte range in a file. That is the whole file, except in a backup from <c>etcdctl snapshot save</c>.</summary>
+    /// <summary>Finds the snapshot's byte range in a file. The range is the whole file, except in a backup from <c>etcdctl snapshot save</c>.</summary>
     internal static (long Start, long End) Find(IFile file)
     {
         Span<byte> end = stackalloc byte[EndBytes];

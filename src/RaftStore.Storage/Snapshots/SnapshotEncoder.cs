@@ -11,7 +11,7 @@ public delegate void SnapshotSink(ReadOnlySpan<byte> bytes);
 /// thread-safe.</summary>
 public sealed class SnapshotEncoder : IBufferWriter<byte>, IDisposable
 {
-    /// <summary>The initial buffer size; the buffer doubles until it holds a block. Most snapshots of a young cluster are small.</summary>
+    /// <summary>The initial buffer size; the buffer doubles until it holds a block. Snapshots of a new cluster are usually small.</summary>
     private const int InitialBufferBytes = 16 << 10;
 
     private readonly SnapshotSink _sink;
@@ -26,7 +26,7 @@ public sealed class SnapshotEncoder : IBufferWriter<byte>, IDisposable
 
     /// <summary>Writes the header.</summary>
     /// <param name="cluster">The cluster that the state belongs to.</param>
-    /// <param name="metadata">What the snapshot includes; <see cref="SnapshotMetadata.LengthBytes"/> is ignored.</param>
+    /// <param name="metadata">The snapshot's metadata; <see cref="SnapshotMetadata.LengthBytes"/> is ignored.</param>
     /// <param name="sink">Receives every byte once.</param>
     public SnapshotEncoder(ClusterId cluster, SnapshotMetadata metadata, SnapshotSink sink)
     {
@@ -36,7 +36,7 @@ public sealed class SnapshotEncoder : IBufferWriter<byte>, IDisposable
         Write(header);
     }
 
-    /// <summary>Bytes passed to the sink so far, for callers that limit the rate.</summary>
+    /// <summary>Bytes passed to the sink so far, for callers that throttle their writes.</summary>
     public long LengthBytes { get; private set; }
 
     /// <inheritdoc/>
@@ -61,7 +61,7 @@ public sealed class SnapshotEncoder : IBufferWriter<byte>, IDisposable
     /// <inheritdoc/>
     public Span<byte> GetSpan(int sizeHint = 0) => GetMemory(sizeHint).Span;
 
-    /// <summary>Ends the content and writes the trailer with its checksum. Call it once.</summary>
+    /// <summary>Ends the content and writes the trailer with its checksum. Call this only once.</summary>
     public void Complete()
     {
         if (_count > 0)

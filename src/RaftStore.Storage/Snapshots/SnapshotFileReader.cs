@@ -51,7 +51,7 @@ public sealed class SnapshotFileReader : IDisposable
         }
     }
 
-    /// <summary>What the snapshot includes, according to the file.</summary>
+    /// <summary>The snapshot's metadata, as read from the file.</summary>
     public SnapshotMetadata Metadata { get; }
 
     /// <summary>The cluster that the snapshot belongs to.</summary>

@@ -22,7 +22,7 @@ public sealed class SnapshotFileWriter : IBufferWriter<byte>, IDisposable
         _encoder = new SnapshotEncoder(cluster, metadata, bytes => File.Append(bytes));
     }
 
-    /// <summary>Bytes written to the file so far, for callers that limit the rate.</summary>
+    /// <summary>Bytes written to the file so far, for callers that throttle their writes.</summary>
     public long LengthBytes => _encoder.LengthBytes;
 
     private GrowingFile File => _file ?? throw new ObjectDisposedException(nameof(SnapshotFileWriter));
@@ -47,7 +47,7 @@ public sealed class SnapshotFileWriter : IBufferWriter<byte>, IDisposable
         return _store.Publish(_temporaryName, _metadata with { LengthBytes = LengthBytes });
     }
 
-    /// <summary>Drops the file if <see cref="Commit"/> was not called.</summary>
+    /// <summary>Deletes the file if <see cref="Commit"/> was not called.</summary>
     public void Dispose()
     {
         if (_file is not null)

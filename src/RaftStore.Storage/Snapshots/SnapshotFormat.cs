@@ -7,7 +7,7 @@ using RaftStore.Storage.Wal;
 
 namespace RaftStore.Storage.Snapshots;
 
-/// <summary>The bytes of a snapshot file.</summary>
+/// <summary>The format of a snapshot file.</summary>
 /// <remarks>
 /// Little-endian. The header:
 /// <code>
@@ -26,7 +26,7 @@ namespace RaftStore.Storage.Snapshots;
 /// Then blocks of content, each:
 /// <code>
 ///  0  u32  length of the bytes, 1 to 262144
-///  4  u32  CRC-32C of the length and the bytes, continued from that of the block before (for the first, the header's)
+///  4  u32  CRC-32C of the length and the bytes, seeded with the previous block's CRC (the header's CRC for the first block)
 ///  8  the bytes
 /// </code>
 /// Then the trailer, 64 bytes:
@@ -59,7 +59,7 @@ internal static class SnapshotFormat
     private const uint TrailerMagic = 0x45535352; // "RSSE"
     private const string Suffix = ".snap";
 
-    /// <summary>The file name of a snapshot. In ordinal order, later snapshots come later.</summary>
+    /// <summary>The file name of a snapshot. The names sort from oldest to newest in ordinal order.</summary>
     internal static string NameOf(EntryId last) => string.Create(CultureInfo.InvariantCulture, $"{last.Index:x16}-{last.Term:x16}{Suffix}");
 
     /// <summary>True for the names of complete snapshots.</summary>
@@ -158,7 +158,7 @@ internal static class SnapshotFormat
         BinaryPrimitives.WriteUInt32LittleEndian(target[4..], Crc32C.Compute(target[8..TrailerBytes]));
     }
 
-    /// <summary>Reads the trailer from the end of a file, and checks it and the lengths it claims.</summary>
+    /// <summary>Reads the trailer from the end of a file, and validates the trailer and the lengths in it.</summary>
     /// <param name="hash">Receives the checksum of everything before the trailer.</param>
     /// <exception cref="DataDirectoryException">The trailer is damaged, or does not match the file's length.</exception>
     internal static (long BlockCount, long ContentBytes) ReadTrailer(IFile file, long end, string path, long headerEnd, Span<byte> hash)

@@ -3,8 +3,8 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Snapshots;
 
-/// <summary>Collects the chunks of another node's snapshot in a temporary file, which grows without gaps. Chunks may arrive twice or from several leaders,
-/// because the whole file's checksum is verified at the end.</summary>
+/// <summary>Collects the chunks of another node's snapshot in a temporary file, which grows without gaps. Chunks may arrive twice or from several leaders. That
+/// is safe, because the whole file's checksum is verified at the end.</summary>
 internal sealed class SnapshotReceiver : IDisposable
 {
     internal const string Name = "received" + DurableFiles.TemporarySuffix;
@@ -22,8 +22,8 @@ internal sealed class SnapshotReceiver : IDisposable
     /// <summary>The snapshot being received.</summary>
     internal SnapshotMetadata Metadata { get; }
 
-    /// <summary>How many bytes of the file have been received without a gap. Bytes left by an earlier process are counted gradually as chunks arrive, because
-    /// they must be rewritten first.</summary>
+    /// <summary>How many bytes of the file have been received without a gap. Bytes left by an earlier process count only after they are rewritten, which
+    /// happens gradually as chunks arrive.</summary>
     internal long HeldBytes => _file.WrittenBytes;
 
     /// <summary>Continues with the existing file if it begins with <paramref name="header"/>; otherwise starts a new one.</summary>
@@ -51,7 +51,7 @@ internal sealed class SnapshotReceiver : IDisposable
     internal bool IsFor(SnapshotMetadata metadata)
         => Metadata.LastIncluded == metadata.LastIncluded && Metadata.ClusterTimeMs == metadata.ClusterTimeMs && Metadata.LengthBytes == metadata.LengthBytes;
 
-    /// <summary>True if the incoming snapshot is complete and being checked, or has a higher index than the given snapshot of this node.</summary>
+    /// <summary>True if the incoming snapshot is complete and being checked, or has a higher index than this node's own snapshot.</summary>
     internal bool IsUsefulAfter(SnapshotMetadata own) => HeldBytes == Metadata.LengthBytes || Metadata.LastIncluded.Index > own.LastIncluded.Index;
 
     /// <summary>Adds the new part of a chunk. A chunk that would leave a gap, or extend past the file's length, changes nothing.</summary>

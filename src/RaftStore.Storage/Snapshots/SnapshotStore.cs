@@ -3,11 +3,11 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Snapshots;
 
-/// <summary>The snapshots of a data directory. A file is a valid snapshot only under its final name, which it gets once its bytes are verified and durable
-/// (write, sync, rename, sync of the directory). Not thread-safe.</summary>
+/// <summary>The snapshots of a data directory. A file counts as a snapshot only under its final name. The file is written, verified and synced, then renamed,
+/// and then the directory is synced. Not thread-safe.</summary>
 public sealed class SnapshotStore
 {
-    /// <summary>How many files stay open for sending: one for each follower that can need a snapshot in a cluster of five.</summary>
+    /// <summary>How many files stay open for sending: one for each follower in a five-node cluster.</summary>
     private const int MaxSending = 4;
 
     private readonly IFileSystem _files;
@@ -26,8 +26,8 @@ public sealed class SnapshotStore
         _cluster = cluster;
     }
 
-    /// <summary>Opens or creates the directory, and removes unfinished files, except for a partly received snapshot, whose transfer can resume. Each snapshot's
-    /// header and trailer are checked now; its content is checked when it is read.</summary>
+    /// <summary>Opens or creates the directory, and removes unfinished files. A partly received snapshot is kept, so that its transfer can resume. Each
+    /// snapshot's header and trailer are checked now; its content is checked when it is read.</summary>
     /// <exception cref="DataDirectoryException">A file with a snapshot's name is not a snapshot of this cluster.</exception>
     public static SnapshotStore Open(IFileSystem files, string directory, ClusterId cluster)
     {
@@ -39,7 +39,7 @@ public sealed class SnapshotStore
         SnapshotStore store = OpenReadOnly(files, directory, cluster);
         DurableFiles.DeleteTemporaries(files, directory, kept: SnapshotReceiver.Name);
 
-        // If a process was killed after the rename, the snapshot's name may not be durable, although the log is purged up to that snapshot.
+        // If a process was killed right after the rename, the snapshot's name may not be durable. It must be durable before the log is purged.
         files.SyncDirectory(directory);
         return store;
     }
@@ -68,7 +68,7 @@ public sealed class SnapshotStore
     public string PathOf(SnapshotFile snapshot) => PathOf(snapshot.FileName);
 
     /// <summary>Starts a snapshot; <see cref="SnapshotMetadata.LengthBytes"/> is ignored.</summary>
-    /// <exception cref="StorageIoException">The disk is full or failed. Nothing of the snapshot is left.</exception>
+    /// <exception cref="StorageIoException">The disk is full or failed. No partial file remains.</exception>
     public SnapshotFileWriter Create(SnapshotMetadata metadata)
     {
         string temporaryName = SnapshotFormat.NameOf(metadata.LastIncluded) + DurableFiles.TemporarySuffix;
@@ -94,8 +94,8 @@ public sealed class SnapshotStore
         return new SnapshotFileReader(file, path, _cluster, () => _reading.Remove(snapshot.FileName));
     }
 
-    /// <summary>Marks a snapshot as damaged. It is no longer sent, and the next snapshot replaces it. Until then the file is kept, because the log before its
-    /// last entry is gone.</summary>
+    /// <summary>Marks a snapshot as damaged. It is no longer sent, and the next snapshot replaces it. Until then the file is kept, because the entries it
+    /// covers were purged from the log.</summary>
     public void MarkDamaged(SnapshotFile snapshot)
     {
         _damaged.Add(snapshot.FileName);
@@ -105,8 +105,8 @@ public sealed class SnapshotStore
         }
     }
 
-    /// <summary>Reads raw bytes of a snapshot file, for sending. The file stays open until it has been read to the end, is evicted by other files opened for
-    /// sending, or is missing from the list passed to <see cref="DeleteOlder"/>.</summary>
+    /// <summary>Reads raw bytes of a snapshot file, for sending. The file stays open between calls. It is closed when it has been read to the end, when newer
+    /// transfers evict it, or when it is missing from the list passed to <see cref="DeleteOlder"/>.</summary>
     /// <returns>The number of bytes read; fewer than requested only at the end of the file.</returns>
     public int ReadRaw(SnapshotFile snapshot, long offsetBytes, Span<byte> target)
     {
@@ -132,8 +132,8 @@ public sealed class SnapshotStore
     }
 
     /// <summary>Stores a chunk of another node's snapshot. Only one snapshot is received at a time: starting another discards the first. A chunk that is a
-    /// duplicate, or that would leave a gap, changes nothing. If an earlier process received a part of the same snapshot, that part is used. Any error in it is
-    /// found when the whole file is verified.</summary>
+    /// duplicate, or that would leave a gap, changes nothing. If an earlier process received a part of the same snapshot, that part is reused. Any corruption
+    /// in that part is detected when the whole file is verified.</summary>
     /// <returns>How many bytes of the file have been received without a gap.</returns>
     /// <exception cref="StorageIoException">The disk is full or failed. The received part is dropped.</exception>
     public long Receive(SnapshotMetadata metadata, long offsetBytes, ReadOnlySpan<byte> chunk)
@@ -156,7 +156,7 @@ public sealed class SnapshotStore
         }
     }
 
-    /// <summary>Opens a completely received file; reading it to the end verifies it. It stays a temporary file.</summary>
+    /// <summary>Opens a fully received file. Reading the file to the end verifies it. The file keeps its temporary name.</summary>
     /// <param name="metadata">The expected snapshot.</param>
     /// <exception cref="DataDirectoryException">The file's header or trailer is damaged, or it is not the expected snapshot. The file was discarded and can be
     /// received again.</exception>
@@ -184,8 +184,8 @@ public sealed class SnapshotStore
         }
     }
 
-    /// <summary>Makes a received file durable under its final name, after the reader from <see cref="OpenReceived"/> has read it to the end and was
-    /// closed.</summary>
+    /// <summary>Makes a received file durable under its final name. The caller must first read the file to the end with <see cref="OpenReceived"/>, and close
+    /// the reader.</summary>
     /// <param name="metadata">The expected snapshot.</param>
     /// <param name="replaces">True if the file replaces a corrupt snapshot that has the same last entry.</param>
     /// <exception cref="StorageIoException">The disk is full or failed. The received file is dropped.</exception>
@@ -215,7 +215,7 @@ public sealed class SnapshotStore
         Drop(SnapshotReceiver.Name);
     }
 
-    /// <summary>How many free bytes the disk lacks for a snapshot from another node; 0 or less if it fits.</summary>
+    /// <summary>How many more free bytes are needed to receive a snapshot; 0 or less if the snapshot fits.</summary>
     public long MissingBytes(SnapshotMetadata metadata)
     {
         long heldBytes = _receiver?.HeldBytes ?? 0;

@@ -7,7 +7,7 @@ namespace RaftStore.Storage.Wal;
 /// <param name="StateHash">The state hash after that entry.</param>
 public readonly record struct Checkpoint(EntryId Entry, UInt128 StateHash);
 
-/// <summary>Holds the newest <see cref="Checkpoint"/>. It is not synced: a power failure leaves an older one, which is still true.</summary>
+/// <summary>Holds the newest <see cref="Checkpoint"/>. The file is not synced. A power failure may leave an older checkpoint, which is still valid.</summary>
 /// <remarks>
 /// The payload of a slot:
 /// <code>
@@ -28,7 +28,7 @@ public sealed class CheckpointFile : IDisposable
     /// <summary>The file's path in a log's directory.</summary>
     public static string PathIn(string directory) => DurableFiles.Combine(directory, Name);
 
-    /// <summary>Reads the checkpoint of a log, and changes nothing.</summary>
+    /// <summary>Reads the checkpoint of a log, without changing the file.</summary>
     /// <returns>The default value if there is no file, as in logs from older builds.</returns>
     /// <exception cref="DataDirectoryException">Both slots are damaged, or the file belongs to another cluster.</exception>
     public static Checkpoint Read(IFileSystem files, string directory, ClusterId cluster)

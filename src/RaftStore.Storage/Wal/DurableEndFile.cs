@@ -9,8 +9,8 @@ namespace RaftStore.Storage.Wal;
 /// <param name="Epoch">How many times the log has been opened, including this time.</param>
 internal readonly record struct DurableEnd(LogPosition Position, uint Chain, long LastIndex, uint Epoch);
 
-/// <summary>Records how far the log is durable. It is written after every sync of the log and before the sync is reported, but not synced itself. After a
-/// killed process it is exact; after a power failure it is exact or older. A bad record before this point is bit rot, never a torn write.</summary>
+/// <summary>Records how far the log is durable. The file is written after every log sync, before the sync is reported, but is not synced itself. Its value is
+/// exact after a process crash, and may be older after a power failure. A bad record before the durable end is bit rot, never a torn write.</summary>
 /// <remarks>
 /// The payload of a slot:
 /// <code>
@@ -54,8 +54,8 @@ internal sealed class DurableEndFile : IDisposable
     }
 
     /// <summary>Opens the file.</summary>
-    /// <exception cref="DataDirectoryException">The file holds an impossible value, or both slots are damaged. A crash cannot cause either: each slot has its
-    /// own sector, they are written in turn, and both were durable before the first segment was started.</exception>
+    /// <exception cref="DataDirectoryException">The file holds an invalid value, or both slots are damaged. A crash cannot cause either problem. Each slot has
+    /// its own sector, the slots are written alternately, and both were durable before the first segment was started.</exception>
     internal static DurableEndFile Open(IFileSystem files, string directory, ClusterId cluster)
     {
         Span<byte> payload = stackalloc byte[SlotFile.PayloadBytes];
@@ -89,7 +89,7 @@ internal sealed class DurableEndFile : IDisposable
     /// <summary>Makes the last written end durable.</summary>
     internal void DataSync() => _slots.DataSync();
 
-    /// <summary>Writes the end durably to both slots. Every start does this, so that a corrupt slot is repaired.</summary>
+    /// <summary>Writes the end durably to both slots. This runs at every startup, to repair a corrupt slot.</summary>
     internal void WriteBothDurably(DurableEnd end)
     {
         Span<byte> payload = stackalloc byte[SlotFile.PayloadBytes];

@@ -3,8 +3,8 @@ using RaftStore.Storage.Files;
 namespace RaftStore.Storage.Wal;
 
 /// <summary>Term and vote on disk. The file never grows, so a vote can be written even on a full disk. The two copies are written one after the other, so a
-/// torn write leaves the last acknowledged value in the other copy, and a corrupt copy is repaired from the good one (<c>FORMAT.md</c> argues every
-/// step).</summary>
+/// torn write leaves the last acknowledged value in the other copy. A corrupt copy is repaired from the intact copy. <c>FORMAT.md</c> explains why every
+/// step is safe.</summary>
 /// <remarks>
 /// The payload of a slot:
 /// <code>
@@ -53,7 +53,7 @@ internal sealed class HardStateFile : IDisposable
     }
 
     /// <summary>Makes the value durable in both copies, even if they are equal. The process that wrote a copy may have been killed before its sync, or the sync
-    /// may have failed; then the copy can be read but is not on the disk.</summary>
+    /// may have failed. Such a copy can be read but is not on the disk.</summary>
     internal void Repair() => Write(Value);
 
     /// <summary>Makes a value durable.</summary>

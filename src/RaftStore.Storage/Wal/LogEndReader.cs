@@ -3,8 +3,8 @@ using RaftStore.Storage.Files;
 namespace RaftStore.Storage.Wal;
 
 /// <summary>Repeatedly reads a log that another process writes. It changes nothing on the disk, so the result may not be durable, and a node must not vote or
-/// acknowledge based on it. Each read checks everything that <see cref="WriteAheadLog.Read"/> does but keeps no batch, and skips the parts that an earlier read
-/// has checked and that have not changed. Not thread-safe.</summary>
+/// acknowledge based on it. Each read makes the same checks as <see cref="WriteAheadLog.Read"/>, but keeps no batches. It skips data that is unchanged since an
+/// earlier read. Not thread-safe.</summary>
 /// <param name="directory">The directory of the log.</param>
 /// <param name="cluster">The cluster that the log must belong to.</param>
 public sealed class LogEndReader(string directory, ClusterId cluster)
@@ -13,7 +13,8 @@ public sealed class LogEndReader(string directory, ClusterId cluster)
     private EntryId _snapshot;
     private bool _continuesFromSnapshot;
 
-    /// <summary>The last entry that startup would recover from the log as last read; the snapshot's last entry if the log has no later entries.</summary>
+    /// <summary>The last entry that startup would recover, as of the last read. If the log has nothing after the snapshot, this is the snapshot's last
+    /// entry.</summary>
     public EntryId Last => _continuesFromSnapshot && _scanned!.Replay.Extent.Last is var last && last.Index > _snapshot.Index ? last : _snapshot;
 
     /// <summary>Term and vote at the last read.</summary>
@@ -27,12 +28,12 @@ public sealed class LogEndReader(string directory, ClusterId cluster)
     /// <param name="files">The disk.</param>
     /// <param name="snapshot">As for <see cref="WriteAheadLog.Open"/>.</param>
     /// <param name="isUnchanged">Given a path and a length n, returns true if the file's first n bytes have not changed since the last successful read. If the
-    /// file was shorter then, the whole file must be unchanged. If in doubt, return false; then everything is read again.</param>
+    /// file was shorter than n bytes at that time, the whole file must be unchanged. If in doubt, return false; then everything is read again.</param>
     /// <exception cref="DataDirectoryException">As for <see cref="WriteAheadLog.Open"/>, and if no log was started. The next read then starts from
     /// scratch.</exception>
     public void Read(IFileSystem files, EntryId snapshot, Func<string, long, bool> isUnchanged)
     {
-        // A scan adds to the result of the previous one, so after a failed scan that result is useless.
+        // A scan modifies the previous scan's result, so that result must be discarded if the scan fails.
         EarlierScan? earlier = _scanned is null ? null : new EarlierScan(_scanned, isUnchanged);
         _scanned = null;
         _continuesFromSnapshot = false;

@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 
 namespace RaftStore.Storage.Wal;
 
-/// <summary>What another thread needs to know to read the log. Immutable: the log's own thread replaces it by a newer one.</summary>
+/// <summary>The information that another thread needs to read the log. Immutable: the log's thread publishes a new map after each change.</summary>
 /// <param name="Base">The entry before the first retained entry.</param>
 /// <param name="Terms">The term and first index of each run of entries with the same term. Truncated entries remain in the segments, and are recognized by
 /// their lower term.</param>

@@ -4,7 +4,7 @@ namespace RaftStore.Storage.Wal;
 
 /// <summary>A position in the log. Everything before it was written earlier. The end of the log only moves forward, because the log is never rewound.</summary>
 /// <param name="Segment">The segment's sequence number, from 1.</param>
-/// <param name="OffsetBytes">The offset in its file; 0 if its header is not written yet.</param>
+/// <param name="OffsetBytes">The offset in the segment's file; 0 if the segment's header is not written yet.</param>
 internal readonly record struct LogPosition(long Segment, long OffsetBytes) : IComparable<LogPosition>
 {
     public int CompareTo(LogPosition other) => Segment != other.Segment ? Segment.CompareTo(other.Segment) : OffsetBytes.CompareTo(other.OffsetBytes);

@@ -9,12 +9,11 @@ namespace RaftStore.Storage.Wal;
 public sealed record LogSlice(EntryId Before, IReadOnlyList<EntryBatch> Batches);
 
 /// <summary>Reads committed entries from the segments of an open log, while the log's own thread writes and purges them. Not thread-safe.</summary>
-/// <remarks>The reader takes no lock. A segment that is purged during a read is reused at once, so the bytes read there do not continue the log. The
+/// <remarks>The reader takes no lock. A segment may be purged and reused during a read. The reader then sees bytes that do not continue the log. The
 /// <see cref="LogMap"/> is replaced before a segment is recycled, so the reader can distinguish a purge from corruption.</remarks>
 public sealed class LogReader
 {
-    /// <summary>The maximum number of cached read positions. Each follower that is catching up needs one, so any positions beyond this number belong to
-    /// followers that no longer exist.</summary>
+    /// <summary>The maximum number of cached read positions. Each follower that is catching up needs one position, so any excess positions are stale.</summary>
     private const int MaxCursors = 16;
 
     private readonly IFileSystem _files;
@@ -49,8 +48,8 @@ public sealed class LogReader
     /// <param name="notAfter">The upper bound for the index and term of the entry before the result.</param>
     /// <param name="upTo">Stop at the batch that holds this entry, which is committed and durable here.</param>
     /// <param name="maxBytes">Stop before the result exceeds this many bytes; a single larger batch is returned alone.</param>
-    /// <returns>Null if the following entries are no longer kept.</returns>
-    /// <exception cref="DataDirectoryException">The following entries are damaged on this disk.</exception>
+    /// <returns>Null if the requested entries were purged.</returns>
+    /// <exception cref="DataDirectoryException">The requested entries are damaged on this disk.</exception>
     /// <exception cref="StorageIoException">The disk failed.</exception>
     public LogSlice? Read(EntryId notAfter, long upTo, int maxBytes)
     {
@@ -75,7 +74,7 @@ public sealed class LogReader
         }
     }
 
-    /// <summary>The position of the record after some entry, and the checksum it must be chained to.</summary>
+    /// <summary>The position of the next record to read, and the checksum that this record must be chained to.</summary>
     private readonly record struct Cursor(LogPosition Position, uint Chain, uint Epoch);
 
     private sealed class Search(LogReader log, LogMap map, EntryId last, long upTo, int maxBytes)

@@ -11,7 +11,7 @@ internal sealed class LogReplay
 
     /// <summary>Starts with an empty log.</summary>
     /// <param name="before">The entry before the first segment.</param>
-    /// <param name="maxTerm">The node's term. No entry can have a higher term, because a term is durable before its entries are written.</param>
+    /// <param name="maxTerm">The node's current term. No entry can have a higher term, because a term is durable before its entries are written.</param>
     /// <param name="markStepBytes">For <see cref="LogExtent"/>.</param>
     internal LogReplay(EntryId before, long maxTerm, long markStepBytes)
     {
@@ -21,7 +21,7 @@ internal sealed class LogReplay
 
     internal LogExtent Extent { get; }
 
-    /// <summary>The last entry delivered to the sink; (0, 0) before the first one and after a reset.</summary>
+    /// <summary>The last entry delivered to the sink; (0, 0) before the first delivery and after a reset.</summary>
     internal EntryId Delivered { get; private set; }
 
     /// <summary>Appends a batch.</summary>
@@ -94,9 +94,10 @@ internal sealed class LogReplay
         return null;
     }
 
-    /// <summary>Delivers the batches up to an index, in order, and releases them.</summary>
+    /// <summary>Delivers the batches up to an index, in order, and drops them from memory.</summary>
     /// <param name="commitIndex">Entries up to this index can no longer be truncated.</param>
-    /// <param name="snapshot">Batches that the snapshot covers are only released. Later batches wait until the log is known to follow the snapshot.</param>
+    /// <param name="snapshot">Batches that the snapshot covers are dropped without delivery. Later batches wait until the log is known to follow the
+    /// snapshot.</param>
     /// <param name="take">Receives a batch.</param>
     internal void Deliver(long commitIndex, EntryId snapshot, Action<EntryBatch> take)
     {
@@ -121,8 +122,8 @@ internal sealed class LogReplay
         _entries.RemoveRange(0, count);
     }
 
-    /// <summary>Checks whether the log continues from the snapshot. A log without the snapshot's last entry is discarded: the process must have died between
-    /// the snapshot's rename and the record that empties the log.</summary>
+    /// <summary>Checks whether the log continues from the snapshot. A log without the snapshot's last entry is discarded. In that case, the process died after
+    /// renaming the snapshot but before writing the reset record.</summary>
     /// <param name="error">Why the log and the snapshot are inconsistent, or null.</param>
     internal bool ContinuesFrom(EntryId snapshot, out string? error)
     {

@@ -16,8 +16,8 @@ internal sealed class ScannedLog
 
     internal required LogReplay Replay { get; init; }
 
-    /// <summary>The segment to inspect if entries are missing before the start of the log. It is the predecessor of the oldest segment in use, if that file
-    /// exists and only its header is damaged. Otherwise it is the oldest segment.</summary>
+    /// <summary>The segment to inspect if entries are missing before the start of the log. Normally this is the oldest segment in use. If the file before that
+    /// segment still exists, inspect that file instead, because its header may be damaged.</summary>
     internal long GapSequence
     {
         get
@@ -52,14 +52,14 @@ internal sealed class ScannedLog
 /// <summary>The result of an earlier scan of the same log. The next scan uses it to read only what was added since.</summary>
 /// <param name="Log">The earlier scan's result. The next scan modifies it, so it must be discarded if the next scan fails.</param>
 /// <param name="IsUnchanged">Given a path and a length n, returns true if the file's first n bytes have not changed since the earlier scan. If the file was
-/// shorter then, the whole file must be unchanged.</param>
+/// shorter than n bytes at that time, the whole file must be unchanged.</param>
 internal readonly record struct EarlierScan(ScannedLog Log, Func<string, long, bool> IsUnchanged);
 
 /// <summary>Reads the segments at startup. It follows the chain of records starting with the oldest segment, and uses <see cref="RecoveryTable"/> to decide
 /// what the end of the chain means. It changes nothing on the disk.</summary>
 internal sealed class LogScanner
 {
-    /// <summary>How much of a seemingly unused segment is searched for proof that it was used.</summary>
+    /// <summary>How many bytes of a spare file are searched for evidence that the file was in use.</summary>
     private const long SpareEvidenceBytes = 1 << 20;
 
     private readonly IFileSystem _files;
@@ -89,7 +89,7 @@ internal sealed class LogScanner
     /// <param name="markStepBytes">For <see cref="LogExtent"/>.</param>
     /// <param name="earlier">An earlier scan with the same arguments, to continue from if possible.</param>
     /// <param name="replayBuffer">Delivers committed entries while reading; null to keep every wanted batch.</param>
-    /// <exception cref="DataDirectoryException">Something durable is damaged or missing.</exception>
+    /// <exception cref="DataDirectoryException">Durable data is damaged or missing.</exception>
     internal static ScannedLog Scan(
         IFileSystem files, string directory, ClusterId cluster, DurableEnd durable, long wantedAfter, long maxTerm, long markStepBytes,
         EarlierScan? earlier = null, ReplayBuffer? replayBuffer = null)
@@ -133,7 +133,7 @@ internal sealed class LogScanner
         return log;
     }
 
-    /// <summary>Finds the consecutive started segments that include the segment with the durable end.</summary>
+    /// <summary>Finds the run of consecutive started segments around the durable end.</summary>
     private List<(long Sequence, SegmentHeader Header, uint Crc)> FindSegmentsInUse()
     {
         List<(long Sequence, SegmentHeader Header, uint Crc)> run = [];
@@ -153,7 +153,7 @@ internal sealed class LogScanner
             run.Add((sequence, found.Header, found.Crc));
         }
 
-        // Before a segment is started, the previous one is durable as a whole, including its header.
+        // A segment is started only after the previous segment is fully durable, including its header.
         long last = run.Count > 0 ? run[^1].Sequence : anchor - 1;
         foreach (long sequence in _sequences.Where(sequence => sequence > last))
         {
@@ -217,8 +217,8 @@ internal sealed class LogScanner
         FollowChain(log, reader, next);
     }
 
-    /// <summary>Whether this scan can resume where the earlier scan ended. It can if the segments already read, the term and the epoch are unchanged, and the
-    /// durable end has not moved back.</summary>
+    /// <summary>Whether this scan can resume where the earlier scan ended. That requires that the segments already read, the term and the epoch are unchanged,
+    /// and that the durable end has not moved back.</summary>
     private bool CanResume(EarlierScan earlier, List<(long Sequence, SegmentHeader Header, uint Crc)> started, long maxTerm)
     {
         List<LogSegment> segments = earlier.Log.Segments;
@@ -251,7 +251,7 @@ internal sealed class LogScanner
         log.Spares.Clear();
         log.Leftovers.Clear();
 
-        // The earlier scan got past its durable end, or it would have failed.
+        // The earlier scan succeeded, so it must have passed its durable end.
         _passedDurableEnd |= log.ReadBy.Durable == _durable;
         log.ReadBy = log.ReadBy with { Durable = _durable };
         PassDurableEnd(log);
@@ -332,7 +332,7 @@ internal sealed class LogScanner
         return Math.Max(least, evidence.TornEndBytes - endBytes);
     }
 
-    /// <summary>Notes whether the log reaches exactly the durable end.</summary>
+    /// <summary>Records whether the scan has arrived exactly at the durable end.</summary>
     private void PassDurableEnd(ScannedLog log)
     {
         if (log.End == _durable.Position && log.Chain == _durable.Chain)

@@ -6,17 +6,17 @@ namespace RaftStore.Storage.Wal;
 /// <summary>The log writer's report to the event loop.</summary>
 /// <param name="Token">The newest durable request; all earlier ones are durable too.</param>
 /// <param name="ReservedBytes">Bytes that can be written without asking the file system for more space.</param>
-/// <param name="IsPreallocating">True while a spare segment is being created: more space is coming.</param>
+/// <param name="IsPreallocating">True while a spare segment is being created, so more space will soon be available.</param>
 /// <param name="LogBytes">Bytes of the log since the last purge.</param>
 /// <param name="SyncMicroseconds">How long the write and the sync took; 0 if nothing was written and only the space has changed.</param>
 public readonly record struct LogCompletion(PersistToken Token, long ReservedBytes, bool IsPreallocating, long LogBytes, long SyncMicroseconds);
 
-/// <summary>Group commit: takes everything in the queue, writes it, syncs once and reports once. Any thread may use it, but only one at a time may call
-/// <see cref="RunOnce"/>.</summary>
+/// <summary>Group commit: takes everything in the queue, writes it, syncs once and reports once. Any thread may use this class, but only one thread at a time
+/// may call <see cref="RunOnce"/>.</summary>
 public sealed class LogWriter
 {
-    /// <summary>Maximum queued bytes. A leader refuses writes once 128 MiB are waiting to be written, and a follower receives no more than its leader's window
-    /// beyond what it has acknowledged. This limit is far above both, so only a bug can reach it.</summary>
+    /// <summary>Maximum queued bytes. A leader refuses writes once 128 MiB are waiting to be written, and a follower's unacknowledged entries are bounded by
+    /// the leader's in-flight window. This limit is far above both, so only a bug can reach it.</summary>
     private const long MaxQueuedBytes = 1L << 30;
 
     /// <summary>How long to wait after a full disk before trying to create a spare segment again, in microseconds. An operator has to free space first, and
@@ -60,7 +60,7 @@ public sealed class LogWriter
         _isPreallocating = _wantsSpare = log.WantsSpare;
     }
 
-    /// <summary>True if <see cref="RunOnce"/> would do more than write and sync: purge, or create a spare segment.</summary>
+    /// <summary>True if <see cref="RunOnce"/> would also purge the log or create a spare segment.</summary>
     public bool HasHousekeeping
     {
         get
@@ -87,7 +87,7 @@ public sealed class LogWriter
         }
     }
 
-    /// <summary>How many bytes the log takes each time it grows.</summary>
+    /// <summary>The size of a segment. The log grows by this many bytes at a time.</summary>
     public int SegmentBytes => _log.SegmentBytes;
 
     /// <summary><see cref="LogCompletion.ReservedBytes"/> of the last completion; initially, the value when the log was opened.</summary>
@@ -102,7 +102,7 @@ public sealed class LogWriter
     /// <summary>Free bytes on the log's disk. The call does no disk I/O.</summary>
     public long FreeBytes => _log.FreeBytes;
 
-    /// <summary>While true, the log releases all disk space that it can, because a snapshot needs it.</summary>
+    /// <summary>While true, the log releases as much disk space as it can, because a snapshot needs the space.</summary>
     public bool ReleasesSpace
     {
         set
@@ -140,7 +140,8 @@ public sealed class LogWriter
         }
     }
 
-    /// <summary>Queues a checkpoint, replacing any queued checkpoint. It is written after all earlier requests, so its entry is already in the log.</summary>
+    /// <summary>Queues a checkpoint, replacing any queued checkpoint. The checkpoint is written after all earlier requests, when its entry is in the
+    /// log.</summary>
     public void Enqueue(Checkpoint checkpoint)
     {
         lock (_gate)
@@ -192,10 +193,9 @@ public sealed class LogWriter
         }
     }
 
-    /// <summary>Writes and syncs the oldest queued requests, as many as one sync should cover. If there are none, it does the next piece of
-    /// housekeeping.</summary>
-    /// <returns>Null if there was nothing to write or report. If housekeeping changed the available space, returns a completion that repeats the last token, so
-    /// that a caller waiting for space is notified.</returns>
+    /// <summary>Writes and syncs the oldest queued requests, as many as one sync should cover. If there are none, it runs the next housekeeping step.</summary>
+    /// <returns>Null if there was nothing to write or report. If housekeeping changed the available space, the completion repeats the last token. This notifies
+    /// a caller that is waiting for space.</returns>
     /// <exception cref="StorageIoException">A write or a sync failed: the node must stop (exit code 4).</exception>
     public LogCompletion? RunOnce()
     {
@@ -326,8 +326,8 @@ public sealed class LogWriter
         long logBytes = purgeIndex > _log.CoveredIndex ? 0 : _log.LengthBytes;
         bool wantsSpare = _log.WantsSpare;
 
-        // Even if one slice was written, there may be no space for the rest. The disk counts as having space only when a whole spare segment exists, created or
-        // left over from a purge.
+        // Even if one slice was written, there may be no space for the rest. The disk counts as having space only when a whole spare segment exists, whether
+        // newly created or recycled.
         _isDiskFull &= wantsSpare;
         bool isPreallocating = wantsSpare && !_isDiskFull;
         bool changed = reservedBytes != _reservedBytes || logBytes != _logBytes || isPreallocating != _isPreallocating;

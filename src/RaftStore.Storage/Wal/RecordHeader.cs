@@ -6,7 +6,7 @@ internal enum RecordKind : byte
     /// <summary>A sealed batch, byte for byte as it was sealed.</summary>
     Batch = 1,
 
-    /// <summary>The log now ends in an earlier entry, because the later ones conflicted with the leader's. The body is that entry's id.</summary>
+    /// <summary>Truncates entries that conflict with the leader's. The body is the id of the last remaining entry.</summary>
     Truncate = 2,
 
     /// <summary>The log is empty and continues after the last entry of a snapshot. The body is that entry's id.</summary>
@@ -15,21 +15,21 @@ internal enum RecordKind : byte
 
 /// <summary>The header before every record's body.</summary>
 /// <remarks>
-/// Little-endian; a record begins at a multiple of 8, and its body is padded with zeros to one:
+/// Little-endian. A record begins at a multiple of 8 bytes, and its body is padded with zeros to a multiple of 8 bytes:
 /// <code>
 ///  0  u32  CRC-32C of the 60 bytes after it
-///  4  u32  chain: checksum of the record before, or of the segment's header
+///  4  u32  chain: checksum of the previous record, or of the segment's header
 ///  8  u64  sequence of the segment
 /// 16  u64  offset of this record in it
 /// 24  u8   kind
 /// 25  zero
 /// 26  u16  group, 0
-/// 28  u32  epoch: how often the log had been opened
+/// 28  u32  epoch: how many times the log had been opened
 /// 32  u32  length of the body in bytes, without padding
-/// 36  u32  checksum of the body: a batch's own, as its first four bytes have it; otherwise CRC-32C
-/// 40  i64  commit index known when its request was made: no later record truncates an entry up to there
+/// 36  u32  checksum of the body: for a batch, the CRC in its first four bytes; otherwise the body's CRC-32C
+/// 40  i64  commit index at the time of the persist request; no later record truncates an entry up to this index
 /// 48  u64  segment …
-/// 56  u64  … and offset up to which the log was durable when it was written: a proof
+/// 56  u64  … and offset up to which the log was durable when this record was written
 /// </code>
 /// An entry id as a body: <c>i64 index | i64 term</c>.
 /// </remarks>
@@ -66,7 +66,7 @@ internal readonly record struct RecordHeader(
         return crc;
     }
 
-    /// <summary>True if the bytes contain the given position where a record header would. The checksum is not verified.</summary>
+    /// <summary>True if the segment and offset fields of the header match the given position. The checksum is not verified.</summary>
     internal static bool ClaimsPosition(ReadOnlySpan<byte> source, LogPosition position)
         => BinaryPrimitives.ReadInt64LittleEndian(source[8..]) == position.Segment
             && BinaryPrimitives.ReadInt64LittleEndian(source[16..]) == position.OffsetBytes;

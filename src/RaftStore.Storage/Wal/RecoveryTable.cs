@@ -9,10 +9,10 @@ internal enum RecordFinding
     /// <summary>Zeros, or the end of the file.</summary>
     Nothing,
 
-    /// <summary>Bytes that the last process did not write here: left over from a recycled segment, or written and lost by an earlier process.</summary>
+    /// <summary>Old bytes that the last process did not write. They come from a recycled segment, or from an earlier process's lost write.</summary>
     Stale,
 
-    /// <summary>A header that claims this position and the last process's epoch, but fails its checksum.</summary>
+    /// <summary>A header that has this position and the last process's epoch, but fails its checksum.</summary>
     DamagedHeader,
 
     /// <summary>An intact, chained header for this position, whose body fails its checksum or extends past the end of the file.</summary>
@@ -31,10 +31,10 @@ internal enum RecoveryVerdict
     /// <summary>The log ends here.</summary>
     End,
 
-    /// <summary>The log ends here. What follows was cut short by a crash, and had never been acknowledged.</summary>
+    /// <summary>The log ends here. The remaining bytes are a torn write, which was never acknowledged.</summary>
     TornTail,
 
-    /// <summary>Something that was durable is damaged: refuse to start.</summary>
+    /// <summary>Durable data is damaged: refuse to start.</summary>
     Corrupt,
 
     /// <summary>A newer version wrote the record: refuse to start.</summary>
@@ -45,7 +45,7 @@ internal enum RecoveryVerdict
 /// <param name="Found">What was found.</param>
 /// <param name="BelowDurableEnd">The verdict if this position is known to have been durable.</param>
 /// <param name="FromDurableEndOn">The verdict otherwise.</param>
-/// <param name="What">The finding in words, for messages.</param>
+/// <param name="What">A description of the finding, for error messages.</param>
 internal sealed record RecoveryRule(RecordFinding Found, RecoveryVerdict BelowDurableEnd, RecoveryVerdict FromDurableEndOn, string What);
 
 /// <summary>Decides whether startup has found the end of the log, a torn tail or corruption. <c>FORMAT.md</c> has the same table, with the reason for

@@ -1,14 +1,14 @@
 namespace RaftStore.Storage.Wal;
 
-/// <summary>Delivers committed entries piece by piece while a log is read, so that only entries that may still be truncated stay in memory.</summary>
-/// <remarks> Every record's header contains the commit index that this node knew when it made the record's request. The entries up to that index are before the
-/// record, or after it in the same request. No later record truncates them: a committed entry is never truncated, and a snapshot replaces the log only if the
-/// snapshot has a higher index. So every entry in the log up to the highest commit index seen so far is committed. If some committed entries are missing,
-/// because a crash cut a request short, only the same entries can take their place. </remarks>
+/// <summary>Delivers committed entries incrementally while the log is read. Only entries that may still be truncated stay in memory.</summary>
+/// <remarks> Every record's header contains the commit index at the time of its persist request. The entries up to that index precede the record, or belong to
+/// the same request. No later record truncates them: a committed entry is never truncated, and a snapshot replaces the log only if the snapshot has a higher
+/// index. So every entry in the log up to the highest commit index seen so far is committed. If a crash interrupted a request, the missing committed entries
+/// can only be replaced by identical entries. </remarks>
 /// <param name="snapshot">The last entry of the snapshot that the log continues from.</param>
 /// <param name="sink">Receives the entries.</param>
-/// <param name="pieceBytes">How many bytes of records to read before delivering again. Each delivery shifts the list of remaining batches, so it must not
-/// happen too often.</param>
+/// <param name="pieceBytes">How many bytes of records to read before delivering again. Each delivery shifts the list of remaining batches, so deliveries must
+/// not be too frequent.</param>
 internal sealed class ReplayBuffer(EntryId snapshot, ReplaySink sink, long pieceBytes)
 {
     private long _waitingBytes;

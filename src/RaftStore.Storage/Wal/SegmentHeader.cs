@@ -8,13 +8,13 @@ namespace RaftStore.Storage.Wal;
 ///  4  u32  magic "RSWL"
 ///  8  u16  format, 1
 /// 10  u16  zero
-/// 12  u32  chain: checksum of the last record before, or of the previous header if that segment has none; 0 for the first
+/// 12  u32  chain: checksum of the previous segment's last record, or of its header if it has no records; 0 for the first segment
 /// 16  u64  cluster id
 /// 24  u64  sequence of this segment
 /// 32  i64  index of the log's last entry when the segment was begun
 /// 40  i64  term of that entry
-/// 48  u64  where the previous segment ends, in bytes; it was durable up to there. 0 for the first
-/// 56  u32  epoch: how often the log had been opened
+/// 48  u64  end offset of the previous segment, which is durable up to that offset; 0 for the first segment
+/// 56  u32  epoch: how many times the log had been opened
 /// 60  u32  zero
 /// </code>
 /// </remarks>

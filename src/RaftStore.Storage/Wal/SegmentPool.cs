@@ -2,8 +2,8 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;
 
-/// <summary>Files that are ready to become segments. Each is filled with zeros or recycled, so writing to it needs no new space and no change of the
-/// file's metadata. Each already has its final name, so switching to it needs no sync of the directory.</summary>
+/// <summary>Files that are ready to become segments. Each is filled with zeros or recycled, so writing to it allocates no space and changes no metadata. Each
+/// file already has its final name, so switching to it needs no directory sync.</summary>
 internal sealed class SegmentPool
 {
     /// <summary>How much of a spare segment is written and synced at a time. A commit queued behind one slice waits only 10 ms on a slow disk (100
@@ -46,7 +46,7 @@ internal sealed class SegmentPool
 
     private string BuildPath => DurableFiles.Combine(_directory, BuildName);
 
-    /// <summary>Adopts the spares found at startup. Those of the right length get the next sequence numbers; the others are removed.</summary>
+    /// <summary>Adopts the spares found at startup. Spares of the right length get the next sequence numbers; the others are removed.</summary>
     internal void Adopt(IReadOnlyList<long> spares)
     {
         foreach (long sequence in spares)
@@ -60,7 +60,7 @@ internal sealed class SegmentPool
         }
     }
 
-    /// <summary>Opens the next segment, creating it now if none is ready.</summary>
+    /// <summary>Opens the next segment, creating it now if no spare is ready.</summary>
     /// <exception cref="StorageIoException">No spare segment was ready, and none could be created.</exception>
     internal IFile TakeNext(out long sequence)
     {
@@ -137,7 +137,7 @@ internal sealed class SegmentPool
         }
     }
 
-    /// <summary>Frees the unfinished spare, and all finished ones except one.</summary>
+    /// <summary>Frees the unfinished spare, and all but one of the finished spares.</summary>
     internal void Release()
     {
         Abandon();
@@ -148,7 +148,7 @@ internal sealed class SegmentPool
         }
     }
 
-    /// <summary>Takes back a segment whose entries are no longer needed. It becomes a spare, or is removed if there are enough spares. The caller must sync the
+    /// <summary>Recycles a segment whose entries are no longer needed. It becomes a spare, or is removed if there are enough spares. The caller must sync the
     /// directory before it uses a spare.</summary>
     internal void Recycle(LogSegment segment) => Keep(segment.Sequence, segment.FileBytes);
 

@@ -7,8 +7,7 @@ namespace RaftStore.Storage.Wal;
 /// for the buffer is written directly from its own memory.</summary>
 internal sealed class SegmentWriter
 {
-    /// <summary>Maximum buffer size. Up to this size, one write costs the same as several small writes. The buffer fits four sealed batches of the usual
-    /// largest size.</summary>
+    /// <summary>Maximum buffer size. Up to this size, one write costs the same as several small writes. The buffer fits four full-size batches.</summary>
     private const int MaxBufferBytes = 1 << 20;
 
     private const int MinBufferBytes = 4 << 10;
@@ -19,7 +18,7 @@ internal sealed class SegmentWriter
     private long _bufferStart;
     private int _count;
 
-    /// <param name="segmentBytes">The size of a segment; more than that is never gathered.</param>
+    /// <param name="segmentBytes">The size of a segment; the buffer never grows beyond this size.</param>
     internal SegmentWriter(long segmentBytes) => _maxBufferBytes = (int)Math.Min(MaxBufferBytes, segmentBytes);
 
     /// <summary>The file offset of the next record.</summary>
@@ -31,7 +30,7 @@ internal sealed class SegmentWriter
     /// <summary>True if a segment is open.</summary>
     internal bool HasFile => _file is not null;
 
-    /// <summary>Switches to another segment. Everything appended to the previous one must be durable.</summary>
+    /// <summary>Switches to another segment. Everything appended to the previous segment must be durable.</summary>
     internal void Use(IFile file, long endBytes)
     {
         _file?.Dispose();

@@ -2,8 +2,8 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;
 
-/// <summary>A small preallocated file with two checksummed copies of a value, each in its own block: whatever happens to one, the other survives. Its
-/// owner decides when to write and sync them.</summary>
+/// <summary>A small preallocated file with two checksummed copies of a value. Each copy has its own block, so a failed write cannot damage both.
+/// The caller decides when to write and sync the copies.</summary>
 /// <remarks>
 /// Two slots, at offsets 0 and 4096, of 64 bytes each, little-endian; the rest of the 8192 bytes is zero.
 /// <code>
@@ -13,7 +13,7 @@ namespace RaftStore.Storage.Wal;
 /// 10  u16  zero
 /// 12  u32  zero
 /// 16  u64  cluster id
-/// 24  u64  sequence, one more with every value written; the higher one is the newer
+/// 24  u64  sequence, incremented for every value written; the slot with the higher sequence is newer
 /// 32  32 bytes of payload
 /// </code>
 /// </remarks>
@@ -26,7 +26,7 @@ internal sealed class SlotFile : IDisposable
     /// <summary>Each slot has its own 4 KiB block. No sector is larger, so a failed write cannot damage both slots.</summary>
     internal const int SlotStrideBytes = 4096;
 
-    /// <summary>The maximum sequence number or count. No counter reaches it in a century, and it is far from overflowing.</summary>
+    /// <summary>The maximum sequence number or count. No counter reaches this value in a century, and it leaves a wide margin before overflow.</summary>
     internal const long MaxCount = 1L << 62;
 
     private const ushort Format = 1;
@@ -88,7 +88,7 @@ internal sealed class SlotFile : IDisposable
         }
     }
 
-    /// <summary>Writes a value to both slots, the second one only after the first is durable. The slot with the newest value is overwritten last, because it
+    /// <summary>Writes a value to both slots, syncing the first slot before writing the second. The slot with the newest value is overwritten last, because it
     /// holds the only copy if the other slot is damaged.</summary>
     internal void WriteBothDurably(ReadOnlySpan<byte> payload)
     {

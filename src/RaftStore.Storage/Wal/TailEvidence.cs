@@ -1,14 +1,14 @@
 namespace RaftStore.Storage.Wal;
 
-/// <summary>What is found after the point where the chain of records stops.</summary>
-/// <param name="ProvenDurable">The furthest durable end that an intact record of this segment claims.</param>
-/// <param name="TornEndBytes">Where the last record of the last process's epoch ends, or the starting offset if there is none.</param>
+/// <summary>What a scan found beyond the end of the chain of records.</summary>
+/// <param name="ProvenDurable">The highest durable end stored in any intact record of this segment.</param>
+/// <param name="TornEndBytes">The end offset of the last record from the latest epoch; the search's starting offset if there is no such record.</param>
 internal readonly record struct TailEvidence(LogPosition ProvenDurable, long TornEndBytes)
 {
     private const int WindowBytes = 16 << 10;
 
     /// <summary>Searches for intact records after a position. A record names its own segment and offset, so leftovers in a recycled segment are not mistaken
-    /// for current records. A record also says how far the log was durable when the record was written; that stays true, because the log is never
+    /// for current records. A record also stores the log's durable end at the time of writing. That position stays durable, because the log is never
     /// rewound.</summary>
     /// <param name="limitBytes">Where to stop searching.</param>
     internal static TailEvidence Collect(SegmentReader reader, long fromBytes, long limitBytes, uint epoch)

@@ -2,19 +2,19 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;
 
-/// <summary>Rewrites the last segment of a log, and makes it durable, if it contains bytes that were never recorded as durable.</summary>
-/// <remarks>Syncing the bytes that were read would prove nothing. After a failed sync, Linux still shows the written bytes but marks their pages clean. The
-/// next sync then succeeds without writing them, and a power failure loses them. Only pages that are written again reach the disk.</remarks>
+/// <summary>Rewrites and syncs the log's last segment if that segment has bytes beyond the recorded durable end.</summary>
+/// <remarks>A sync alone is not enough. After a failed sync, Linux still returns the written bytes but marks their pages clean. The next sync then succeeds
+/// without writing them, and a power failure loses them. Only pages that are written again reach the disk.</remarks>
 internal static class TailRewriter
 {
     /// <summary>How much is read and written at a time.</summary>
     private const int PieceBytes = 1 << 20;
 
     /// <summary>Makes the log durable up to its end.</summary>
-    /// <param name="noted">How far the log was recorded as durable; that part had been synced.</param>
-    /// <param name="end">Where the log was found to end.</param>
+    /// <param name="noted">The recorded durable end. Everything before it was synced.</param>
+    /// <param name="end">The end of the log, as found by the scan.</param>
     /// <param name="endChain">The checksum of the last record before the end of the log.</param>
-    /// <exception cref="StorageIoException">The log is not known to be durable: nothing may rely on it.</exception>
+    /// <exception cref="StorageIoException">The log may not be durable, and must not be used.</exception>
     internal static void MakeDurable(IFileSystem files, string directory, LogPosition noted, LogPosition end, uint endChain)
     {
         if (noted == end)
@@ -22,8 +22,8 @@ internal static class TailRewriter
             return;
         }
 
-        // A segment is started only once the previous segment is durable, so only the last segment may not be. Rewrite all of it, because a full disk may have
-        // lost a write earlier than the write that reported the error.
+        // A segment is started only once the previous segment is durable, so only the last segment can have unsynced data. Rewrite the whole segment, because a
+        // full disk may have silently lost a write before it reported an error.
         using (IFile file = files.Open(WalDirectory.SegmentPath(directory, end.Segment), FileOpenMode.ReadWrite))
         {
             Rewrite(file, end.OffsetBytes);

@@ -3,8 +3,8 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;
 
-/// <summary>The files in the log's directory: <c>hardstate</c>, <c>durable</c>, and segments named with sixteen hexadecimal digits. They are created in
-/// an order that distinguishes a log that was never started from one that lost a file.</summary>
+/// <summary>The files in the log's directory: <c>hardstate</c>, <c>durable</c>, and segments named with sixteen hexadecimal digits. Their creation order lets
+/// startup tell an uninitialized log from a log that lost a file.</summary>
 internal static class WalDirectory
 {
     /// <summary>The advice that error messages give the operator when the log cannot be trusted.</summary>
@@ -54,8 +54,8 @@ internal static class WalDirectory
         DurableEndFile.Create(files, directory, cluster);
     }
 
-    /// <summary>Makes sure that the <c>hardstate</c> and <c>durable</c> files exist, and starts a log if there was none.</summary>
-    /// <exception cref="DataDirectoryException">A file is missing, and no crash can have removed it.</exception>
+    /// <summary>Makes sure that the <c>hardstate</c> and <c>durable</c> files exist, and initializes the log if necessary.</summary>
+    /// <exception cref="DataDirectoryException">A file is missing, and a crash cannot explain the loss.</exception>
     internal static void InitializeIfEmpty(IFileSystem files, string directory, ClusterId cluster)
     {
         if (!files.DirectoryExists(directory))

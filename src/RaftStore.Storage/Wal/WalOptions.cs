@@ -7,14 +7,14 @@ public sealed class WalOptions
     /// not fit an empty segment extends the file, and that extra space is not reserved in advance.</summary>
     public int SegmentBytes { get; init; } = 64 << 20;
 
-    /// <summary>Maximum number of used segments kept for reuse, besides the one spare that is always ready.</summary>
+    /// <summary>Maximum number of purged segments kept for reuse, besides the one spare that is always ready.</summary>
     public int MaxRecycledSegments { get; init; } = 2;
 
     /// <summary>Maximum bytes of the log kept for followers that are behind, even though a snapshot covers them. At most a quarter of the otherwise free disk
     /// space is used. A follower that needs more gets the snapshot. If the disk fills up, these entries are released.</summary>
     public long MaxRetainedBytes { get; init; } = 1L << 30;
 
-    /// <summary>How many bytes to retain, given the bytes that are free or used by the log: at most a quarter. The rest is for the next snapshot, and for new
-    /// entries until it exists.</summary>
+    /// <summary>How many bytes to retain: at most a quarter of the available space (free space plus the log's own). The rest is for the next snapshot, and for
+    /// the entries written before that snapshot.</summary>
     internal long RetainedBytes(long availableBytes) => Math.Min(MaxRetainedBytes, availableBytes / 4);
 }

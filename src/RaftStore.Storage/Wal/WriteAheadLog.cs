@@ -5,8 +5,8 @@ using RaftStore.Storage.Files;
 namespace RaftStore.Storage.Wal;
 
 /// <summary>The log on disk. Not thread-safe; in production it belongs to the thread that currently writes the log.</summary>
-/// <remarks>It is append-only, down to the bytes. A truncation is a record of its own, so nothing durable is ever overwritten, and a durable position
-/// stays durable. <c>FORMAT.md</c> shows the files and covers every crash.</remarks>
+/// <remarks>The log is strictly append-only. Even a truncation is an appended record, so nothing durable is ever overwritten, and a durable position stays
+/// durable. <c>FORMAT.md</c> shows the files and covers every crash.</remarks>
 public sealed class WriteAheadLog : IDisposable
 {
     private readonly IFileSystem _files;
@@ -44,8 +44,8 @@ public sealed class WriteAheadLog : IDisposable
         Reader = new LogReader(files, directory);
     }
 
-    /// <summary>Opens the log of a data directory, or creates an empty one, and recovers the entries after <paramref name="snapshot"/>, the last entry of the
-    /// newest valid snapshot ((0, 0) for none).</summary>
+    /// <summary>Opens the log of a data directory, or creates an empty one, and recovers the entries after <paramref name="snapshot"/>. That argument is the
+    /// last entry of the newest valid snapshot, or (0, 0) if there is none.</summary>
     /// <param name="sink">Receives committed entries while they are read; null to get them all in <paramref name="recovered"/>.</param>
     /// <exception cref="DataDirectoryException">The log is damaged, is from another cluster, has a newer format, or starts after the snapshot ends.</exception>
     public static WriteAheadLog Open(
@@ -100,11 +100,11 @@ public sealed class WriteAheadLog : IDisposable
     /// <summary>Free bytes on the disk. Any thread may read it.</summary>
     public long FreeBytes => _files.FreeBytes(_directory);
 
-    /// <summary>How many bytes the log takes each time it grows.</summary>
+    /// <summary>The size of a segment. The log grows by this many bytes at a time.</summary>
     public int SegmentBytes => _options.SegmentBytes;
 
-    /// <summary>Bytes that can still be written without asking the file system for more space. A record takes 64 bytes plus up to 7 bytes of padding
-    /// more than its batch, and the rest of a segment is lost if the next record does not fit.</summary>
+    /// <summary>Bytes that can still be written without asking the file system for more space. Each record adds a 64-byte header and up to 7 bytes of padding
+    /// to its batch. The rest of a segment is wasted if the next record does not fit.</summary>
     public long ReservedBytes => _pool.SpareBytes + Math.Max(0, _segments.Count > 0 ? _segments[^1].FileBytes - _writer.EndBytes : 0);
 
     /// <summary>Bytes of records that no snapshot covers. This size determines when the next snapshot is taken.</summary>
@@ -117,11 +117,11 @@ public sealed class WriteAheadLog : IDisposable
     public bool WantsSpare => _pool.NeedsSpare && _failure is null;
 
     /// <summary>True if the spare segment is behind schedule and must be written even though the log is busy. Once a quarter of the current segment is full,
-    /// the spare is written twice as fast as the segment fills, so it is ready at three quarters.</summary>
+    /// the spare is written twice as fast as the segment fills, so the spare is ready when the segment is three quarters full.</summary>
     internal bool IsSpareLate => WantsSpare && _pool.BuiltBytes < 2 * (_writer.EndBytes - (_options.SegmentBytes / 4));
 
-    /// <summary>Adds a request to the next <see cref="Sync"/>. A hard state is durable when this returns, so that no entry of its term can reach the
-    /// disk before it.</summary>
+    /// <summary>Adds a request to the next <see cref="Sync"/>. The request's hard state is durable when this returns, so no entry can reach the disk before its
+    /// term does.</summary>
     /// <exception cref="StorageIoException">As for <see cref="Sync"/>.</exception>
     public void Append(PersistRequest request)
     {
@@ -180,8 +180,8 @@ public sealed class WriteAheadLog : IDisposable
     /// <exception cref="StorageIoException">The disk failed: the node must stop.</exception>
     internal void Write(Checkpoint checkpoint) => _checkpoint!.Write(checkpoint);
 
-    /// <summary>Call this when a durable snapshot covers the entries up to <paramref name="index"/>. Segments with no other entries are recycled, except for
-    /// those that followers need after <paramref name="neededAfter"/>, within <see cref="WalOptions.MaxRetainedBytes"/>. Everything appended must have been
+    /// <summary>Call this when a durable snapshot covers the entries up to <paramref name="index"/>. Segments that hold only covered entries are recycled.
+    /// Entries after <paramref name="neededAfter"/> are kept for followers, up to <see cref="WalOptions.MaxRetainedBytes"/>. Everything appended must have been
     /// synced.</summary>
     public void Purge(long index, long neededAfter = long.MaxValue)
     {
@@ -205,7 +205,7 @@ public sealed class WriteAheadLog : IDisposable
 
         try
         {
-            // The durable end on disk may be out of date. It must not name a segment that is gone.
+            // The durable end on disk may be out of date. Sync it, so that it never points to a recycled segment.
             _durable.DataSync();
             for (int done = 0; done < count; done++)
             {
@@ -244,7 +244,7 @@ public sealed class WriteAheadLog : IDisposable
         }
     }
 
-    /// <summary>Frees the space that the log can do without, because something else needs it: spare segments, and entries kept for followers.</summary>
+    /// <summary>Frees disk space by releasing spare segments and the entries kept for followers.</summary>
     public void ReleaseSpace()
     {
         Purge(CoveredIndex);
@@ -277,11 +277,11 @@ public sealed class WriteAheadLog : IDisposable
 
     private static long LengthStepBytes(WalOptions options) => options.SegmentBytes >> 10;
 
-    /// <summary>Makes the recovered log durable, repairs the differences that a crash or bit rot left, and prepares the log for writing. Nothing on the disk
-    /// has changed before this.</summary>
+    /// <summary>Makes the recovered log durable, repairs damage from a crash or bit rot, and prepares the log for writing. Recovery writes nothing before this
+    /// call.</summary>
     private void Begin(ScannedLog scanned, EntryId snapshot, bool mustReset)
     {
-        // The bytes just read may exist only in the page cache, which may consider them written.
+        // The bytes just read may exist only in the page cache, even if their pages are marked clean.
         if (_segments.Count > 0)
         {
             TailRewriter.MakeDurable(_files, _directory, _durable.Value.Position, scanned.End, scanned.Chain);
@@ -383,7 +383,7 @@ public sealed class WriteAheadLog : IDisposable
         _segments.Add(new LogSegment(sequence, file.LengthBytes, _extent.Last.Index));
     }
 
-    /// <summary>Records how far the log is durable, before the sync is reported. The record itself is not synced: see <see cref="DurableEndFile"/>.</summary>
+    /// <summary>Records how far the log is durable, before the sync is reported. This write is not synced: see <see cref="DurableEndFile"/>.</summary>
     private void NoteDurableEnd()
     {
         _durableEnd = new LogPosition(_segments[^1].Sequence, _writer.EndBytes);

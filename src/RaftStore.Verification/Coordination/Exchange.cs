@@ -1,6 +1,6 @@
 namespace RaftStore.Verification.Coordination;
 
-/// <summary>What a client asks about a lease, a session or a lock.</summary>
+/// <summary>The kind of a request for a lease, a session or a lock.</summary>
 public enum ExchangeKind
 {
     /// <summary>Gets a lease, opens a session, or takes a lock.</summary>
@@ -9,7 +9,7 @@ public enum ExchangeKind
     /// <summary>Renews the lease.</summary>
     Renewal,
 
-    /// <summary>Writes all keys of the lease at once, or writes in the session, or writes with the lock's fence.</summary>
+    /// <summary>Writes all keys of the lease at once, writes within the session, or writes with the lock's fencing token.</summary>
     Write,
 
     /// <summary>Lists the keys of the lease, or reads the key of the session. The read is linearizable.</summary>
@@ -19,10 +19,10 @@ public enum ExchangeKind
     Release,
 }
 
-/// <summary>What the client was told.</summary>
+/// <summary>The outcome of a request, as the client saw it.</summary>
 public enum ExchangeOutcome
 {
-    /// <summary>The request was carried out.</summary>
+    /// <summary>The request succeeded.</summary>
     Done,
 
     /// <summary>The request was refused because the lease, the session or the hold on the lock has ended.</summary>
@@ -36,35 +36,35 @@ public enum ExchangeOutcome
 }
 
 /// <summary>One request to one node, and its response. Immutable.</summary>
-/// <param name="Kind">What was asked.</param>
-/// <param name="Outcome">What the client was told.</param>
+/// <param name="Kind">The kind of request.</param>
+/// <param name="Outcome">The outcome, as the client saw it.</param>
 /// <param name="Node">The node's name.</param>
 /// <param name="SentUs">A time before the request was sent, in microseconds on the clock that all clients share.</param>
 /// <param name="CompletedUs">A time after the response arrived or the client gave up.</param>
 public sealed record Exchange(ExchangeKind Kind, ExchangeOutcome Outcome, string Node, long SentUs, long CompletedUs)
 {
-    /// <summary>The lease that a grant returned. Sessions and locks have one too.</summary>
+    /// <summary>The lease that a grant returned. Sessions and locks also have a lease.</summary>
     public long Lease { get; init; }
 
-    /// <summary>The revision that a write made. For the grant of a lock, the revision is the fencing token.</summary>
+    /// <summary>The revision that a write created. For the grant of a lock, the revision is the fencing token.</summary>
     public long Revision { get; init; }
 
-    /// <summary>How many keys of a lease a read found.</summary>
+    /// <summary>The number of the lease's keys that a read returned.</summary>
     public int Keys { get; init; }
 
-    /// <summary>The number of a write in its session, from 1.</summary>
+    /// <summary>The sequence number of a write in its session, from 1.</summary>
     public long Sequence { get; init; }
 
-    /// <summary>The version of the session's key: how often it has been written.</summary>
+    /// <summary>The version of the session's key: the number of writes to that key.</summary>
     public long Version { get; init; }
 
     /// <summary>The fenced write that this write replaced; null if there was none.</summary>
     public (long Token, long Revision)? Replaced { get; init; }
 
-    /// <summary>Whether the request was carried out for certain.</summary>
+    /// <summary>True if the request is known to have succeeded.</summary>
     public bool IsDone => Outcome == ExchangeOutcome.Done;
 
-    /// <summary>Names the request in a report.</summary>
+    /// <summary>Describes the request for a report.</summary>
     public override string ToString() =>
         FormattableString.Invariant($"the {Kind.ToString().ToLowerInvariant()} at {Node} ({SentUs / 1e6:0.000} to {CompletedUs / 1e6:0.000} s)");
 }

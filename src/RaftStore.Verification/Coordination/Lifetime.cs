@@ -1,8 +1,9 @@
 namespace RaftStore.Verification.Coordination;
 
-/// <summary>The life of one lease, one session or one hold on a lock, as its only client saw it.</summary>
+/// <summary>The life of one lease, one session or one hold on a lock, as seen by the client that owns it.</summary>
 /// <param name="TtlUs">The lease's time to live, in microseconds.</param>
-/// <param name="Exchanges">The acknowledged grant, then all other requests. Each was sent after the previous request was answered or abandoned.</param>
+/// <param name="Exchanges">The acknowledged grant, then all other requests. Each request was sent after the previous request completed or was
+/// abandoned.</param>
 public sealed record Lifetime(long TtlUs, IReadOnlyList<Exchange> Exchanges)
 {
     /// <summary>Cluster time moves in ticks of 10 ms, which is 1 % of the shortest lease, and a node's clock may run faster than the clients'.</summary>

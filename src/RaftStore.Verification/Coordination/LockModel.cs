@@ -2,8 +2,8 @@ using static System.FormattableString;
 
 namespace RaftStore.Verification.Coordination;
 
-/// <summary>Checks that a lock's tokens only grow, that its holders never overlap, and that no fenced write is applied after a later grant. Each hold also
-/// follows the rules of a lease.</summary>
+/// <summary>Checks that a lock's tokens only increase, that its holders never overlap, and that no fenced write is applied after a later grant. Each hold on
+/// the lock is also checked as a lease.</summary>
 /// <remarks>Grants with an unknown outcome are left out. That is safe: each rule holds for any two holders, not only for neighbours.</remarks>
 public static class LockModel
 {
@@ -14,7 +14,7 @@ public static class LockModel
         Lifetime[] byToken = [.. holds.OrderByDescending(TokenOf)];
         ILookup<long, long> revisions = byToken.SelectMany(AppliedWrites).ToLookup(write => write.Token, write => write.Revision);
 
-        // Among the grants with a higher token, Next has the lowest token and First was answered first.
+        // Among the grants with a higher token, Next has the lowest token and First completed first.
         (Exchange Next, Exchange First)? later = null;
         foreach (Lifetime hold in byToken)
         {
@@ -53,7 +53,7 @@ public static class LockModel
             subject, "overlapped another holder", Invariant($"it held the lock until {heldUntilUs / 1e6:0.000} s, but {first} got token {first.Revision}"));
     }
 
-    /// <summary>The acknowledged writes and the writes they replaced. A replaced write shows up even if its client got no response or a wrong one.</summary>
+    /// <summary>The acknowledged writes and the writes they replaced. A replaced write is included even if its own response was lost or wrong.</summary>
     private static IEnumerable<(long Token, long Revision)> AppliedWrites(Lifetime hold)
     {
         foreach (Exchange write in hold.Exchanges.Where(exchange => exchange is { Kind: ExchangeKind.Write, IsDone: true }))

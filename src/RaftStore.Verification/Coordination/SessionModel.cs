@@ -3,10 +3,10 @@ using static System.FormattableString;
 namespace RaftStore.Verification.Coordination;
 
 /// <summary>Checks that a session's write is applied exactly once, and that every retry gets the same response.</summary>
-/// <remarks>All writes of a session go to one new key, and write N + 1 is sent only after write N was acknowledged. So write N must make version N.</remarks>
+/// <remarks>All writes of a session go to one new key, and write N + 1 is sent only after write N was acknowledged. So write N must create version N.</remarks>
 public static class SessionModel
 {
-    /// <summary>How many results a session keeps: with write N, the client lets the cluster discard the results up to N - ResultsKept.</summary>
+    /// <summary>How many results a session keeps. With write N, the client lets the cluster discard the results up to N - ResultsKept.</summary>
     public const int ResultsKept = 2;
 
     /// <summary>The first broken rule; null if there is none.</summary>
@@ -34,7 +34,7 @@ public static class SessionModel
                     responses.TryAdd(sequence, exchange);
                     break;
 
-                // The write before this one renewed the session, and a result is remembered for as long as a session lives.
+                // The previous write renewed the session, and the cluster keeps the result until the session expires.
                 case (ExchangeKind.Write, ExchangeOutcome.Gone)
                     when sequence > newest - ResultsKept && exchange.CompletedUs < firstSentUs[sequence - 1] + session.SafeTtlUs:
                     return new RuleViolation(subject, "was forgotten early", Invariant($"for number {sequence}, {exchange} got session-expired"));

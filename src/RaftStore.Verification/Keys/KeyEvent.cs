@@ -37,7 +37,7 @@ internal enum Effect
     Delete,
 }
 
-/// <summary>An operation as seen from one key: what it proves about the key's state, and how it changes it. Immutable.</summary>
+/// <summary>An operation as seen from one key: what it proves about the key's state, and how it changes that state. Immutable.</summary>
 internal sealed record KeyEvent
 {
     /// <summary>The operation; a range operation has one event for each of its keys.</summary>
@@ -50,13 +50,13 @@ internal sealed record KeyEvent
     /// <summary>The observed value.</summary>
     public string? Seen { get; init; }
 
-    /// <summary>The observed revision, or the one in the condition; -1 for none.</summary>
+    /// <summary>The observed revision, or the revision in the condition; -1 for none.</summary>
     public long SeenRevision { get; init; } = -1;
 
     /// <summary>The written value.</summary>
     public string? Written { get; init; }
 
-    /// <summary>The revision that the effect created; for an event without effect, the store's revision at that time; -1 if unknown.</summary>
+    /// <summary>The revision that the write created. For an event without an effect, the store's revision at that time. -1 if unknown.</summary>
     public long Revision { get; init; } = -1;
 
     /// <summary>The highest revision in any response that arrived before this operation was sent.</summary>
@@ -69,8 +69,8 @@ internal sealed record KeyEvent
     /// <summary>True if the operation certainly took effect. Otherwise it may take effect later or never.</summary>
     public bool IsCertain { get; init; } = true;
 
-    /// <summary>True if the operation reads a past revision. Its position in the order depends only on the revision, which must have been
-    /// created before the response.</summary>
+    /// <summary>True if the operation reads a past revision. Its position in the order depends only on that revision. The revision must have been created
+    /// before the response.</summary>
     public bool IsPast { get; init; }
 
     /// <summary>The same event with an unknown outcome: a read proves nothing, and a write may or may not have happened.</summary>

@@ -37,7 +37,7 @@ internal static class KeyEvents
     }
 
     /// <summary>What a range operation proves about one of its keys; null if nothing.</summary>
-    /// <param name="item">The key as the response showed it, or null if the response did not show it.</param>
+    /// <param name="item">The key's item in the response; null if the response did not include the key.</param>
     public static KeyEvent? OfRange(Operation operation, ReadItem? item, Floor floor)
     {
         bool isUnknown = operation.Outcome == OperationOutcome.Unknown;
@@ -79,7 +79,7 @@ internal static class KeyEvents
         _ => blank,
     };
 
-    /// <summary>What an answered write proves if it changed nothing.</summary>
+    /// <summary>What a completed write proves if it changed nothing.</summary>
     private static KeyEvent? Failed(KeyEvent blank, Operation operation, out string? contradiction)
     {
         Precondition condition = operation.Condition;

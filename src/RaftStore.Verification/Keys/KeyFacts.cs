@@ -5,7 +5,7 @@ namespace RaftStore.Verification.Keys;
 
 /// <summary>What is known about one key before any search: who wrote which value, at which revision, and who saw it.</summary>
 /// <remarks>Values are unique, so an observed value identifies its write and has only one revision. These facts alone reveal dirty reads, writes that took
-/// effect twice, and reads of values that were not sent yet.</remarks>
+/// effect twice, and reads of a value before its write was sent.</remarks>
 internal sealed class KeyFacts
 {
     private readonly Dictionary<string, KeyEvent> _writers = new(StringComparer.Ordinal);
@@ -25,10 +25,10 @@ internal sealed class KeyFacts
     /// <summary>The first contradiction found; null if there is none.</summary>
     public Contradiction? Contradiction { get; private set; }
 
-    /// <summary>Where a range or a read of the past contradicts the writes of known revision; null if they agree.</summary>
+    /// <summary>Describes how a range read or a historical read contradicts the writes with known revisions; null if there is no contradiction.</summary>
     public string? Disagreement { get; set; }
 
-    /// <summary>True if the key's state is known at every revision without a search, because every write that may matter has a known revision.</summary>
+    /// <summary>True if every relevant write has a known revision. The key's state at any revision is then known without a search.</summary>
     public bool IsSettled => Events.TrueForAll(HasKnownPlace)
         && !(Events.Exists(entry => !entry.IsCertain && !HasSeen(entry.Written!)) && Events.Exists(MayNeedUnseenWrite));
 
@@ -118,13 +118,13 @@ internal sealed class KeyFacts
     /// <summary>When the value was first seen; <c>long.MaxValue</c> if no client saw it.</summary>
     public long SeenAt(string value) => _firstSeen.TryGetValue(value, out Operation? first) ? first.CompletedAt : long.MaxValue;
 
-    /// <summary>The value that a revision wrote to this key; null if unknown.</summary>
+    /// <summary>The value written to this key at the given revision; null if unknown.</summary>
     public string? ValueOf(long revision) => _values.GetValueOrDefault(revision);
 
-    /// <summary>The write of a value that was seen or acknowledged.</summary>
+    /// <summary>The write that produced the value. The value must have been seen or acknowledged.</summary>
     public KeyEvent WriterOf(string value) => _writers[value];
 
-    /// <summary>The revision of an effective write; -1 if unknown.</summary>
+    /// <summary>The revision of a write that took effect; -1 if unknown.</summary>
     public long RevisionOf(KeyEvent write) =>
         write.Revision >= 0 ? write.Revision : write.Written is not null && _revisions.TryGetValue(write.Written, out (long Revision, Operation By) told)
             ? told.Revision : -1;
@@ -133,14 +133,14 @@ internal sealed class KeyFacts
     public Operation WitnessOf(KnownWrite write) => write.Value is not null && _revisions.TryGetValue(write.Value, out (long Revision, Operation By) told)
         ? told.By : write.Event.Source;
 
-    /// <summary>The effective writes of known revision, in order. Call it after adding everything.</summary>
+    /// <summary>The applied writes with known revisions, in order. Use this only after all events are added.</summary>
     public KnownWrite[] Known => _known ??= [.. Events
         .Where(entry => entry.Effect != Effect.None && (entry.IsCertain || (entry.Written is not null && HasSeen(entry.Written))))
         .Select(entry => new KnownWrite(RevisionOf(entry), entry.Written, entry))
         .Where(write => write.Revision >= 0)
         .OrderBy(write => write.Revision)];
 
-    /// <summary>The last write of known revision at or before the given revision; null if there is none.</summary>
+    /// <summary>The last write with a known revision at or before the given revision; null if there is none.</summary>
     public KnownWrite? NewestUpTo(long revision)
     {
         KnownWrite[] known = Known;
@@ -162,7 +162,7 @@ internal sealed class KeyFacts
         entry.Effect == Effect.None
             || (entry.IsCertain ? RevisionOf(entry) >= 0 : entry.Effect == Effect.Write && (!HasSeen(entry.Written!) || RevisionOf(entry) >= 0));
 
-    /// <summary>Whether explaining the event may require a write whose value no client saw.</summary>
+    /// <summary>True if the event may depend on a write whose value no client saw.</summary>
     private bool MayNeedUnseenWrite(KeyEvent entry) => entry.Requirement is Requirement.Present or Requirement.NotRevision
         || (entry.Requirement == Requirement.Revision && ValueOf(entry.SeenRevision) is null);
 

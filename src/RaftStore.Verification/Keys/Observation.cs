@@ -5,7 +5,7 @@ namespace RaftStore.Verification.Keys;
 /// <summary>An observation of a value.</summary>
 /// <param name="By">The event that observed the value.</param>
 /// <param name="Value">The observed value.</param>
-/// <param name="ModRevision">The revision that wrote it, according to the response; -1 if the response does not say.</param>
+/// <param name="ModRevision">The revision that wrote the value, according to the response; -1 if the response does not say.</param>
 internal readonly record struct Observation(Operation By, string Value, long ModRevision);
 
 /// <summary>A write whose revision is known, either from the write's own response or from the response to a read.</summary>
@@ -14,7 +14,7 @@ internal readonly record struct Observation(Operation By, string Value, long Mod
 /// <param name="Event">The write.</param>
 internal readonly record struct KnownWrite(long Revision, string? Value, KeyEvent Event);
 
-/// <summary>A revision that some client had seen: any request sent later must be at this revision or a later one.</summary>
+/// <summary>A revision that some client has seen. It is a lower bound for the revision of any request sent later.</summary>
 /// <param name="Revision">The revision; -1 for none.</param>
 /// <param name="By">The event whose response contained the revision.</param>
 internal readonly record struct Floor(long Revision, Operation? By)

@@ -32,17 +32,15 @@ public enum OperationOutcome
     Unknown,
 }
 
-/// <summary>A key as a range read showed it.</summary>
+/// <summary>A key-value pair that a range read returned.</summary>
 /// <param name="Key">The key.</param>
 /// <param name="Value">Its value.</param>
-/// <param name="ModRevision">The revision that wrote it; -1 if the response did not say.</param>
+/// <param name="ModRevision">The revision that wrote the value; -1 if the response did not say.</param>
 public readonly record struct ReadItem(string Key, string Value, long ModRevision);
 
 /// <summary>A client's request and its outcome. Immutable.</summary>
-/// <remarks>
-/// Keys and values are compared ordinally. Every write to a key must use a new value, so that a read shows whose write it saw. Revisions are the store's; -1
-/// means unknown, and then less can be checked.
-/// </remarks>
+/// <remarks> Keys and values are compared ordinally. Every write to a key must use a new value, so that a read identifies the write it saw. Revisions come from
+/// the store. A revision of -1 means unknown, which weakens the check. </remarks>
 public sealed record Operation
 {
     /// <summary>The client. A client has one request in progress at a time, but nothing here depends on that.</summary>
@@ -54,7 +52,7 @@ public sealed record Operation
     /// <summary>The key; for a range its first key, inclusive.</summary>
     public required string Key { get; init; }
 
-    /// <summary>For a range: its end, exclusive; null for no end. A page that was cut short ends right after its last key.</summary>
+    /// <summary>For a range: its end, exclusive; null for no end. A truncated page ends right after its last key.</summary>
     public string? End { get; init; }
 
     /// <summary>When the request was sent, in any unit of a monotonic clock.</summary>
@@ -72,7 +70,7 @@ public sealed record Operation
     /// <summary>The condition of a write.</summary>
     public Precondition Condition { get; init; }
 
-    /// <summary>For an answered write: whether it changed the store. False if the condition failed, and for a deletion that found nothing.</summary>
+    /// <summary>For a completed write: whether it changed the store. False if the condition failed, and for a deletion that found nothing.</summary>
     public bool Changed { get; init; }
 
     /// <summary>The revision that a write created; for other operations, the store's revision in the response. -1 if unknown.</summary>
@@ -81,7 +79,7 @@ public sealed record Operation
     /// <summary>For a get and a failed condition: the revision that last wrote the key; 0 if the key did not exist, -1 if unknown.</summary>
     public long ModRevision { get; init; } = -1;
 
-    /// <summary>For a read of the past: the requested revision; -1 for a read of the present.</summary>
+    /// <summary>For a historical read: the requested revision; -1 for a read of the latest revision.</summary>
     public long AtRevision { get; init; } = -1;
 
     /// <summary>For a range read: the keys it returned, in any order.</summary>

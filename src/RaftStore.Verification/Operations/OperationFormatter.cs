@@ -8,7 +8,7 @@ internal static class OperationFormatter
 {
     private const int MaxText = 48;
 
-    /// <summary>Shortens a key or value, and removes anything that could control a terminal.</summary>
+    /// <summary>Shortens a key or value, and escapes terminal control characters.</summary>
     public static string Short(string text)
     {
         StringBuilder shown = new();
@@ -29,7 +29,7 @@ internal static class OperationFormatter
 
     /// <summary>A sentence: who did what, when, and with what result.</summary>
     /// <param name="unitsPerSecond">Units of the clock per second; 0 if the clock does not measure time.</param>
-    /// <param name="key">The key to describe: for a range, what it showed of that key. Null for none.</param>
+    /// <param name="key">For a range, the key whose result to describe; null for none.</param>
     public static string Describe(Operation operation, long unitsPerSecond, string? key = null)
     {
         string to = operation.Outcome == OperationOutcome.Unknown ? "on" : $"to {Time(operation.CompletedAt, unitsPerSecond)}";
@@ -84,7 +84,7 @@ internal static class OperationFormatter
         };
     }
 
-    /// <summary>What a range read showed of a key.</summary>
+    /// <summary>The item that a range read returned for a key, or null.</summary>
     public static ReadItem? Seen(Operation range, string key)
     {
         int index = range.Items.ToList().FindIndex(item => item.Key == key);

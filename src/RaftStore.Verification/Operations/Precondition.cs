@@ -1,6 +1,6 @@
 namespace RaftStore.Verification.Operations;
 
-/// <summary>What must be true of a key when a write takes effect, or the write is refused.</summary>
+/// <summary>A condition on a key. A write is refused unless its condition holds when the write takes effect.</summary>
 public readonly record struct Precondition
 {
     private readonly Kinds _kind;
@@ -40,10 +40,10 @@ public readonly record struct Precondition
     /// <summary>The key must exist, whatever its revision.</summary>
     public bool IsExists => _kind == Kinds.Exists;
 
-    /// <summary>The last write of the key must be <see cref="Revision"/>.</summary>
+    /// <summary>The key must have been last written at <see cref="Revision"/>.</summary>
     public bool IsRevision => _kind == Kinds.Revision;
 
-    /// <summary>The last write of the key must be this revision; 0 means that the key must not exist.</summary>
+    /// <summary>The key must have been last written at this revision; 0 means that the key must not exist.</summary>
     /// <exception cref="ArgumentOutOfRangeException">The revision is negative.</exception>
     public static Precondition IfRevision(long revision)
     {

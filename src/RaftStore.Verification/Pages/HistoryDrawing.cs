@@ -4,7 +4,7 @@ using RaftStore.Verification.Operations;
 
 namespace RaftStore.Verification.Pages;
 
-/// <summary>Draws the operations of a violation, with one lane per client, among the other operations on the key at that time.</summary>
+/// <summary>Draws the operations of a violation, with one lane per client. Other operations on the key at that time are drawn for context.</summary>
 internal sealed class HistoryDrawing
 {
     /// <summary>Maximum number of other operations: enough to show what was happening, few enough to stay readable.</summary>
@@ -55,7 +55,7 @@ internal sealed class HistoryDrawing
     public static string Svg(Violation violation, IReadOnlyList<Operation> history, long unitsPerSecond)
         => new HistoryDrawing(violation, history, unitsPerSecond).Draw();
 
-    /// <summary>Gives each client a lane, with as many rows as it had operations at the same time.</summary>
+    /// <summary>Gives each client a lane, with one row for each of the client's concurrent operations.</summary>
     private double LayOut()
     {
         double y = Top;

@@ -7,10 +7,10 @@ namespace RaftStore.Verification.Pages;
 /// <summary>Shows the result of a check as a page: one file, no scripts, no external resources.</summary>
 public static class HistoryPage
 {
-    /// <summary>Maximum number of operations that a violation describes one by one.</summary>
+    /// <summary>Maximum number of operations of a violation that are described individually.</summary>
     private const int MaxDescribed = Search.DeadEnd.MaxOrder;
 
-    /// <summary>Returns a section for each violation: the drawing, the operations in sentences, and why no order explains them. Use it in a page with
+    /// <summary>Returns a section for each violation: the drawing, the operations in sentences, and why no order explains them. Use the result in a page with
     /// <see cref="PageStyle"/>.</summary>
     /// <param name="unitsPerSecond">Units of the history's clock per second; 0 if the clock does not measure time.</param>
     public static string Sections(CheckResult result, IReadOnlyList<Operation> history, long unitsPerSecond)

@@ -29,6 +29,6 @@ public static class Html
         return escaped.ToString();
     }
 
-    /// <summary>Formats a coordinate with at most two decimals, in any culture.</summary>
+    /// <summary>Formats a coordinate with at most two decimals, independent of the culture.</summary>
     public static string Number(double value) => Math.Round(value, 2).ToString(CultureInfo.InvariantCulture);
 }

@@ -1,7 +1,7 @@
 namespace RaftStore.Verification.Pages;
 
-/// <summary>A time axis that shows only the periods with activity and cuts out the rest. A stale read may come minutes after the write that it should have
-/// seen, while both take a millisecond.</summary>
+/// <summary>A time axis that shows only the periods with activity and cuts out the rest. For example, a stale read may come minutes after the write it missed,
+/// although each operation takes only a millisecond.</summary>
 internal sealed class TimeAxis
 {
     private const double CutWidth = 46;

@@ -4,8 +4,8 @@ using RaftStore.Verification.Operations;
 namespace RaftStore.Verification.Revisions;
 
 /// <summary>Tracks when each revision was first seen by any client, over all keys, and checks the requests that were sent later.</summary>
-/// <remarks>The store has a single revision that only grows. A request sent after a response must be ordered after that response: a read returns the response's
-/// revision or a higher one, and a write creates a higher revision.</remarks>
+/// <remarks>The store has a single revision that only increases. A request sent after a response must be ordered after that response: a read returns the
+/// response's revision or a higher one, and a write creates a higher revision.</remarks>
 internal sealed class ObservedRevisions
 {
     private readonly Operation[] _answered;
@@ -29,7 +29,8 @@ internal sealed class ObservedRevisions
     /// <summary>The highest revision in any response before a given time.</summary>
     public Floor Before(long time) => IndexBefore(time) is int index && index >= 0 ? new Floor(_revisions[index], _answered[index]) : Floor.None;
 
-    /// <summary>Finds impossible revisions, and responses with a lower revision than a response that arrived before their request was sent.</summary>
+    /// <summary>Finds impossible revisions and stale responses. A response is stale if a client had seen a higher revision before the request was
+    /// sent.</summary>
     public IEnumerable<Contradiction> Check(IEnumerable<Operation> history)
     {
         foreach (Operation operation in history.Where(operation => operation.Outcome == OperationOutcome.Ok))
@@ -53,7 +54,7 @@ internal sealed class ObservedRevisions
         }
     }
 
-    /// <summary>The highest revision in a response: its own, or that of an item it shows.</summary>
+    /// <summary>The highest revision in a response: either the store's revision or the revision of a returned item.</summary>
     private static long HighestRevision(Operation operation)
     {
         long told = Math.Max(operation.Revision, Math.Max(operation.ModRevision, operation.AtRevision));

@@ -4,7 +4,7 @@ using static RaftStore.Verification.Operations.OperationFormatter;
 
 namespace RaftStore.Verification.Revisions;
 
-/// <summary>Compares what ranges and reads of the past showed with the keys they cover.</summary>
+/// <summary>Checks the results of range reads and historical reads against the keys they cover.</summary>
 internal sealed class RangeChecker
 {
     private readonly string[] _keys;
@@ -20,7 +20,7 @@ internal sealed class RangeChecker
         _ranges = [.. history.Where(operation => operation.IsRange && operation.Outcome != OperationOutcome.NotApplied)];
     }
 
-    /// <summary>Adds the effects of range deletions to each key. Call it before adding any observation.</summary>
+    /// <summary>Adds the effects of range deletions to each key. Call this before adding any observation.</summary>
     public void AddDeletions()
     {
         foreach (Operation range in _ranges.Where(range => range.Kind == OperationKind.DeleteRange))
@@ -36,7 +36,7 @@ internal sealed class RangeChecker
     }
 
     /// <summary>Records, for every key, the values that range reads returned.</summary>
-    /// <returns>Keys that a range showed although nobody ever wrote them.</returns>
+    /// <returns>Keys that a range read returned but that were never written.</returns>
     public IEnumerable<(string Key, Contradiction Contradiction)> AddObservations()
     {
         foreach (Operation range in _ranges)
@@ -60,7 +60,7 @@ internal sealed class RangeChecker
         }
     }
 
-    /// <summary>Checks each range against the keys whose state at its revision is known. For every other key, the range becomes a read in that key's
+    /// <summary>Checks each range against the keys whose state is known at the range's revision. For every other key, the range becomes a read in that key's
     /// search.</summary>
     public void Check()
     {
@@ -93,7 +93,7 @@ internal sealed class RangeChecker
         }
     }
 
-    /// <summary>The ranges as reads of one key. Use it for a key that was compared without a search.</summary>
+    /// <summary>Converts the range reads into reads of one key. Use this for a key that was checked without a search.</summary>
     public IEnumerable<KeyEvent> ReadsOf(string key)
     {
         foreach (Operation range in _ranges.Where(range => range.Kind == OperationKind.Range && range.Outcome == OperationOutcome.Ok && range.Covers(key)))

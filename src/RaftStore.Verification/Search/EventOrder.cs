@@ -1,7 +1,7 @@
 namespace RaftStore.Verification.Search;
 
-/// <summary>The starts and ends of all operations, ordered by time. Placing an operation removes both from the list, and they are put back in reverse order
-/// (Lowe's undo list). Every operation that starts before the first end may come next.</summary>
+/// <summary>The starts and ends of all operations, ordered by time. Linearizing an operation removes its start and end from the list. Backtracking restores
+/// them in reverse order (Lowe's undo list). Every operation that starts before the first end may come next.</summary>
 internal sealed class EventOrder
 {
     private readonly int[] _next;
@@ -23,7 +23,7 @@ internal sealed class EventOrder
         int ended = 0;
         while (ended < _count)
         {
-            // At equal times, starts come before ends: operations that only touch are concurrent.
+            // At equal times, starts come before ends: an operation that starts exactly when another ends is concurrent with it.
             bool isBeginning = begun < _count && operations[begun].From <= operations[byEnd[ended]].To;
             int node = isBeginning ? begun++ : _count + byEnd[ended++];
             _next[last] = node;
@@ -35,18 +35,18 @@ internal sealed class EventOrder
         _previous[head] = last;
     }
 
-    /// <summary>The unplaced operation that starts first; -1 if all are placed.</summary>
+    /// <summary>The remaining operation that starts first; -1 if all are linearized.</summary>
     public int First => _next[2 * _count] is int node && node < _count ? node : -1;
 
-    /// <summary>The next operation that may be placed, after the given candidate.</summary>
-    /// <returns>-1 if an unplaced operation ends before the next one starts.</returns>
+    /// <summary>The next operation that may be linearized, after the given candidate.</summary>
+    /// <returns>-1 if a remaining operation ends before the next one starts.</returns>
     public int After(int operation)
     {
         int node = _next[operation];
         return node < _count ? node : -1;
     }
 
-    /// <summary>The unplaced operation that ends first.</summary>
+    /// <summary>The remaining operation that ends first.</summary>
     public int FirstEnd()
     {
         int node = _next[2 * _count];

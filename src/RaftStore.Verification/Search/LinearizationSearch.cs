@@ -12,14 +12,14 @@ internal enum SearchEnd
 
 /// <summary>Searches for an order of one key's operations that respects time and revisions and explains every response. It uses Wing and Gong's algorithm with
 /// Lowe's undo list, and remembers the positions it has visited. An instance runs once.</summary>
-/// <remarks> Four more rules keep the search short. A read that is satisfied is placed at once and never reconsidered: it changes nothing, and could move to
-/// the front of any order that continues from here. A value is not overwritten while some read still has to see it, because no value is written twice. Writes
-/// of known revision have a fixed order, and a response at a revision belongs between two such writes. Optional writes are tried only directly before an
+/// <remarks> Four more rules keep the search short. A read that matches the state is linearized at once and never reconsidered. It changes nothing, so it could
+/// move to the front of any valid continuation. A value is not overwritten while some read still has to see it, because no value is written twice. Writes with
+/// known revisions have a fixed order, and a response's revision puts it between two of those writes. Optional writes are tried only directly before an
 /// operation that does not fit without them (see <see cref="SearchProblem"/>). </remarks>
 internal sealed class LinearizationSearch
 {
-    /// <summary>The optional writes that may be placed, in this order, before an operation that does not fit alone. Two at most, because one deletion and
-    /// one put can reach any state. "Conditional" stands for a write that is conditional on the current revision.</summary>
+    /// <summary>The sequences of optional writes to try before an operation that does not match the state. Two writes are enough, because one deletion and one
+    /// put can reach any state. "Conditional" stands for a write that is conditional on the current revision.</summary>
     private static readonly Optional[][] Chains =
     [
         [],
@@ -46,7 +46,7 @@ internal sealed class LinearizationSearch
     private int _knownNext;
     private int _last = -1;
 
-    /// <summary>Caches the unplaced operation that ends first, while the next operation is being chosen; -1 if not computed yet.</summary>
+    /// <summary>Caches the remaining operation that ends first, while the next operation is being chosen; -1 if not computed yet.</summary>
     private int _firstEnd = -1;
 
     public LinearizationSearch(SearchProblem problem, SearchLimits limits)
@@ -80,7 +80,7 @@ internal sealed class LinearizationSearch
     /// <summary>The number of steps taken.</summary>
     public long Steps { get; private set; }
 
-    /// <summary>The longest order found: the placed operations, and the candidates that did not fit next.</summary>
+    /// <summary>The longest order found: the linearized operations, and the candidates that did not fit next.</summary>
     public DeadEnd Furthest { get; private set; } = new(0, [], default, [], []);
 
     /// <summary>Runs the search.</summary>
@@ -123,10 +123,10 @@ internal sealed class LinearizationSearch
         return SearchEnd.Found;
     }
 
-    /// <summary>The value with that number.</summary>
+    /// <summary>The value with the given number.</summary>
     public string ValueOf(int number) => Array.Find(_operations, operation => operation.Writes == number).Event.Written!;
 
-    /// <summary>Places a read if it matches the current state.</summary>
+    /// <summary>Linearizes a read if it matches the current state.</summary>
     private bool TryPlaceRead()
     {
         for (int i = _order.First; i >= 0; i = _order.After(i))
@@ -141,16 +141,16 @@ internal sealed class LinearizationSearch
         return false;
     }
 
-    /// <summary>Whether it is certainly safe to place a read here. A read that leaves the search state unchanged is safe: placing it earlier changes nothing
-    /// for the operations that it overtakes. Any other read still leaves the key unchanged, but a response at revision S forces every later write to have a
-    /// higher revision. If the read fits here, it cannot fit after any later write of known revision; if it saw a value, it cannot fit after any later write at
-    /// all. The remaining case is a key that existed and then did not (or the reverse) between here and the read's other place. That case requires a put of
-    /// unknown revision, or, for <see cref="Requirement.NotRevision"/>, any write of unknown revision.</summary>
+    /// <summary>True if a read can be linearized here without trying alternatives. That is safe if the read leaves the search state unchanged, because no other
+    /// operation is affected. Otherwise, the read's revision S forces every later write to have a higher revision, so the read might have to come later. But a
+    /// read that fits here cannot fit after a later write with a known revision. A read that saw a value cannot fit after any later write. In the remaining
+    /// case, the key is deleted and recreated (or the reverse) before the read's later position. That requires a put with an unknown revision or, for
+    /// <see cref="Requirement.NotRevision"/>, any write with an unknown revision.</summary>
     private bool MayBeForced(in Placed placed, in SearchState after) =>
         after == _state || placed.Revision < 0 || placed.Requirement is Requirement.Value
             || (placed.Requirement is Requirement.Absent or Requirement.Present && !_problem.HasPutOfUnknownRevision);
 
-    /// <summary>Places the next candidate, alone or after optional writes.</summary>
+    /// <summary>Linearizes the next candidate, alone or after optional writes.</summary>
     private bool TryPlaceNext(int resumeAt, int resumeChain)
     {
         int chains = _problem.HasOptional ? Chains.Length : 1;
@@ -231,7 +231,7 @@ internal sealed class LinearizationSearch
         return TryWrite(state, placed.Writes, placed.Revision, placed.Event.Floor.Revision, placed.Revision >= 0 ? long.MaxValue : nextRevision, out after);
     }
 
-    /// <summary>Whether no operation still has to see the key's current value.</summary>
+    /// <summary>True if the key's current value may be overwritten, because no remaining operation observes it.</summary>
     private bool MayEnd(in SearchState state, bool seenByItself) => state.Value <= 0 || _observersLeft[state.Value] == (seenByItself ? 1 : 0);
 
     private static bool TryWrite(in SearchState state, int value, long revision, long floor, long nextRevision, out SearchState after)
@@ -283,7 +283,7 @@ internal sealed class LinearizationSearch
             use = use.Plus(kind);
         }
 
-        // The optional write must have been sent before any unplaced operation had to end.
+        // The optional write must have been sent before the earliest end of any remaining operation.
         if (write is null)
         {
             return false;
@@ -316,7 +316,7 @@ internal sealed class LinearizationSearch
         }
     }
 
-    /// <summary>Goes back to the last choice, and returns the alternative after which to continue.</summary>
+    /// <summary>Backtracks to the last choice, and returns the point at which to resume.</summary>
     private bool TakeBack(out int resumeAt, out int resumeChain)
     {
         while (_frames.TryPop(out Frame frame))
@@ -370,22 +370,22 @@ internal sealed class LinearizationSearch
         Furthest = new DeadEnd(_frames.Count, placed, _state, next, awaited);
     }
 
-    /// <summary>A placed operation, and the state before it.</summary>
+    /// <summary>A linearized operation, and the state before it.</summary>
     private readonly record struct Frame(int Operation, int Chain, SearchState State, OptionalUse Use, int KnownNext, int Last, bool IsForced);
 }
 
 /// <summary>Where a search got stuck.</summary>
-/// <param name="Depth">The number of placed operations.</param>
-/// <param name="Placed">The placed operations, in order; empty if the history is too long to describe.</param>
-/// <param name="State">The key's state after them.</param>
+/// <param name="Depth">The number of linearized operations.</param>
+/// <param name="Placed">The linearized operations, in order; empty if the history is too long to describe.</param>
+/// <param name="State">The key's state after those operations.</param>
 /// <param name="Next">The candidates that may come next by time; none of them fits.</param>
-/// <param name="Awaited">The operations that can only come later and still have to see the key's current value.</param>
+/// <param name="Awaited">The later operations that must still observe the key's current value.</param>
 internal sealed record DeadEnd(int Depth, IReadOnlyList<KeyEvent> Placed, SearchState State, IReadOnlyList<KeyEvent> Next, IReadOnlyList<KeyEvent> Awaited)
 {
     /// <summary>The order at a dead end is described only for histories with at most this many operations.</summary>
     public const int MaxOrder = 64;
 
-    /// <summary>No dead end is recorded for more operations than this.</summary>
+    /// <summary>Dead ends are recorded only for histories with at most this many operations.</summary>
     public const int MaxOperations = 1000;
 }
 

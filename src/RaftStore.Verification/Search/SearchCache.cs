@@ -2,10 +2,10 @@ using System.Numerics;
 
 namespace RaftStore.Verification.Search;
 
-/// <summary>The visited positions of a search: which operations are placed, and the key's state after them. A position that failed once always fails, so it
+/// <summary>The visited positions of a search: which operations are linearized, and the key's state after them. A position that failed once always fails, so it
 /// is not entered again.</summary>
-/// <remarks>Positions are stored and compared bit by bit. Operations are placed roughly in the order they were sent, so nearly all bits before the first
-/// unplaced operation are set, and only the words from there on are stored.</remarks>
+/// <remarks>Positions are stored and compared bit by bit. Operations are linearized roughly in the order they were sent. All bits before the first remaining
+/// operation are set, so only the words from that operation onwards are stored.</remarks>
 internal sealed class SearchCache(long maxBytes)
 {
     private const int HeaderWords = 6;
@@ -26,9 +26,9 @@ internal sealed class SearchCache(long maxBytes)
 
     /// <summary>Remembers a position.</summary>
     /// <param name="placed">One bit per operation.</param>
-    /// <param name="first">The first unplaced operation.</param>
-    /// <param name="last">The last placed operation; -1 if there is none.</param>
-    /// <returns>Whether the position is new. Once the cache is full, it remembers no more and returns true.</returns>
+    /// <param name="first">The first operation that is not linearized.</param>
+    /// <param name="last">The last linearized operation; -1 if there is none.</param>
+    /// <returns>True if the position is new. A full cache does not store the new position.</returns>
     public bool Add(ulong[] placed, int first, int last, in SearchState state, in OptionalUse use)
     {
         int from = first >> 6;

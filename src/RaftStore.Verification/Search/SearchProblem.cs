@@ -3,13 +3,13 @@ using RaftStore.Verification.Keys;
 namespace RaftStore.Verification.Search;
 
 /// <summary>An operation that must be linearized.</summary>
-/// <param name="Event">Its observation and its effect.</param>
-/// <param name="From">The earliest time of its effect: when it was sent, or when the write that it saw was sent.</param>
-/// <param name="To">The latest time of its effect: its response, or the first response that shows its effect.</param>
+/// <param name="Event">What the operation observed and changed.</param>
+/// <param name="From">The earliest time the operation can take effect: when it was sent, or when the write it saw was sent.</param>
+/// <param name="To">The latest time the operation can take effect: its response, or the first response that shows its effect.</param>
 /// <param name="Requirement">What the operation requires of the key's state before it takes effect.</param>
 /// <param name="RequiredValue">For <see cref="Requirement.Value"/> and <see cref="Requirement.NotRevision"/>: the number of the value, from 1.</param>
 /// <param name="Writes">The number of the value it writes; 0 for a deletion and for an operation without effect.</param>
-/// <param name="Revision">The revision it created, or, if it has no effect, the revision of its response; -1 if unknown.</param>
+/// <param name="Revision">The revision that a write created, or the revision in the response to any other operation; -1 if unknown.</param>
 internal readonly record struct Placed(KeyEvent Event, long From, long To, Requirement Requirement, int RequiredValue, int Writes, long Revision)
 {
     public Effect Effect => Event.Effect;
@@ -26,18 +26,17 @@ internal enum OptionalKind
 
 /// <summary>The search problem for one key: the operations for which the search must find an order. Immutable once built.</summary>
 /// <remarks>
-/// <para> <b>What is left out, and why that is safe.</b> A write with an unknown outcome whose value some client saw did happen. It becomes an ordinary
-/// operation that ends when its value was first seen. A write that nobody saw is optional. Take any order that explains all responses and in which an optional
-/// write u takes effect. If the operation directly after u does not depend on the state, it overwrites u's effect unseen (only unconditional writes are like
-/// that, and they replace the whole state), and the order without u explains everything as well. So u is needed only if the very next operation depends on u's
-/// effect. Nobody saw a put's value, so that operation can only learn that the key exists, or is no longer at some revision: <see cref="Requirement.Present"/>,
-/// <see cref="Requirement.NotRevision"/>, or a revision that no known write has. A put is dropped unless such an operation ends after it was sent. In the same
-/// way a deletion is needed only before an operation that found the key absent (or no longer at some revision), or before an optional put that is conditional
-/// on absence and itself needed. </para>
-/// <para> <b>Optional writes of one kind are interchangeable</b>: a deletion leaves nothing and an unseen put leaves some unseen value, so they differ only in
-/// the time from which they are possible. If an order uses a later write before or instead of an earlier write of the same kind, the two can be swapped. So
-/// each kind is a queue that is used from its front, and a position of the search only counts how many were used. A write conditional on a revision can take
-/// effect only while the key is at that revision, which happens once, so it needs no count. </para> </remarks>
+/// <para> <b>What is left out, and why that is safe.</b> If a client saw the value of a write with an unknown outcome, the write happened. It becomes an
+/// ordinary operation that ends when its value was first seen. A write that nobody saw is optional. Take any valid order in which an optional write u takes
+/// effect. If the next operation does not depend on the state, that operation is an unconditional write and overwrites u. Then the order is also valid without
+/// u. So u is needed only if the very next operation depends on u's effect. Nobody saw an optional put's value, so that operation can only learn that the key
+/// exists, or is no longer at some revision: <see cref="Requirement.Present"/>, <see cref="Requirement.NotRevision"/>, or a revision that no known write has. A
+/// put is dropped unless such an operation ends after the put was sent. Likewise, a deletion is needed only before an operation that found the key absent or no
+/// longer at some revision, or before a needed optional put-if-absent. </para>
+/// <para> <b>Optional writes of one kind are interchangeable</b>: a deletion leaves nothing and an unseen put leaves some unseen value, so writes of one kind
+/// differ only in when they were sent. If an order uses a later write before or instead of an earlier write of the same kind, the two can be swapped. So each
+/// kind is a queue that is consumed in order, and a search position only stores how many writes were used. A write conditional on a revision can take effect
+/// only while the key is at that revision. That happens only once, so such writes need no count. </para> </remarks>
 internal sealed class SearchProblem
 {
     private readonly long[] _revisionOfValue;
@@ -56,7 +55,7 @@ internal sealed class SearchProblem
             || conditional.Values.Any(list => Array.Exists(list, entry => entry.Effect == Effect.Write));
     }
 
-    /// <summary>The operations that must be placed, ordered by <see cref="Placed.From"/>.</summary>
+    /// <summary>The operations that must be linearized, ordered by <see cref="Placed.From"/>.</summary>
     public Placed[] Operations { get; }
 
     /// <summary>The required operations that write at a known revision, ordered by revision.</summary>
@@ -65,7 +64,7 @@ internal sealed class SearchProblem
     /// <summary>The usable writes of each <see cref="OptionalKind"/>, ordered by the time they were sent.</summary>
     public KeyEvent[][] Optional { get; }
 
-    /// <summary>Optional writes conditional on a revision, keyed by the number of the value that this revision wrote.</summary>
+    /// <summary>Optional writes conditional on a revision, keyed by the number of the value written at that revision.</summary>
     public Dictionary<int, KeyEvent[]> Conditional { get; }
 
     /// <summary>Whether there is any optional write.</summary>
@@ -77,13 +76,13 @@ internal sealed class SearchProblem
     /// <summary>The number of writes with an unknown outcome that were left out.</summary>
     public int Pruned { get; }
 
-    /// <summary>A response shows the effect of an operation that had not been sent yet: no order can explain that.</summary>
+    /// <summary>True if a response shows the effect of an operation that was not sent yet. No order can explain such a response.</summary>
     public bool ShowsTheFuture => Array.Exists(Operations, placed => placed.To < placed.From);
 
     /// <summary>The number of written values; they are numbered from 1.</summary>
     public int Values => _revisionOfValue.Length - 1;
 
-    /// <summary>The revision that wrote a value; -1 if unknown, and for the value of an optional write.</summary>
+    /// <summary>The revision that wrote a value; -1 if the revision is unknown or the write is optional.</summary>
     public long RevisionOf(int value) => value > 0 ? _revisionOfValue[value] : -1;
 
     public static SearchProblem Of(KeyFacts facts, IReadOnlyCollection<KeyEvent> events)
@@ -134,7 +133,7 @@ internal sealed class SearchProblem
         long from = entry.From;
         if (entry.IsPast)
         {
-            // A read of a past revision may be placed long before it was sent, but not before the last write up to that revision.
+            // A read of a past revision may be linearized long before it was sent, but not before the last write up to that revision.
             from = facts.NewestUpTo(entry.Revision)?.Event.From ?? long.MinValue;
         }
 
@@ -146,7 +145,7 @@ internal sealed class SearchProblem
         return new Placed(entry, from, entry.To, need, number, entry.Written is null ? 0 : numbers[entry.Written], revision);
     }
 
-    /// <summary>A write took effect before the first response that depends on it. That response gives an end time to a write that had none.</summary>
+    /// <summary>Tightens the end times of writes. A write must take effect before the first response that shows its value.</summary>
     private static void TightenEnds(Placed[] placed, KeyFacts facts, Dictionary<string, int> numbers)
     {
         long[] ends = new long[numbers.Count + 1];
@@ -187,7 +186,7 @@ internal sealed class SearchProblem
             .OrderBy(entry => entry.From)];
         optional =
         [
-            // A deletion conditional on a revision that no known write created may have matched a put that no client saw. Here the deletion counts as
+            // If no known write created the revision in a deletion's condition, the deletion may have matched an unobserved put. Here the deletion counts as
             // unconditional, which can only make the check more lenient.
             [.. needed.Where(entry => entry is { Effect: Effect.Delete }
                 && (entry.Requirement != Requirement.Revision || facts.ValueOf(entry.SeenRevision) is null))],

@@ -203,7 +203,7 @@ internal static class MemberCommand
         // Only the leader knows which members are healthy. If there is no leader, the response came from another node.
         bool isFromLeader = IsFromLeader(cluster);
 
-        // A new member has the same name as the member that it replaces, until the new member becomes a voter.
+        // During a replacement, the old and the new member have the same name until the new member becomes a voter.
         string? leader = cluster.Members.Where(member => member.Name == cluster.Leader).MaxBy(member => member.Role == "voter")?.Id;
         string[] headings = ["id", "name", "role", "peer", "client", "match", "lag", "health"];
         Tables.Print(session.Io, headings, cluster.Members.Select(member => new[]
@@ -223,7 +223,7 @@ internal static class MemberCommand
         }
     }
 
-    /// <summary>Whether the leader sent this status. Only the leader reports members as healthy, and it always includes itself.</summary>
+    /// <summary>Whether the leader sent this status. Only the leader reports members as healthy, and it always reports itself as healthy.</summary>
     private static bool IsFromLeader(ClusterStatus cluster) => cluster.Members.Any(member => member.Healthy == true);
 
     private static string HealthOf(ClusterMember member) => member switch

@@ -4,7 +4,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Admin;
 
-/// <summary><c>status</c>: a table of all members, from each member's own status and the leader's view of it.</summary>
+/// <summary><c>status</c>: prints a table of all members. Each row combines the member's own status with the leader's view of that member.</summary>
 internal static class StatusCommand
 {
     private static readonly string[] Headings =
@@ -114,7 +114,7 @@ internal static class StatusCommand
         // A node that is still starting reports only its name.
         NodeStatus? status = row.Status is { Role: not null } running ? running : null;
 
-        // A new member has the same name as the member that it replaces, until the new member becomes a voter.
+        // During a replacement, the old and the new member have the same name until the new member becomes a voter.
         bool sharesName = row.Member is not null && view.Rows.Count(other => other.Name == row.Name) > 1;
         return
         [

@@ -5,7 +5,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Admin;
 
-/// <summary><c>top</c>: shows the load of every member, and refreshes it.</summary>
+/// <summary><c>top</c>: shows the load of every member in a table that refreshes periodically.</summary>
 internal static class TopCommand
 {
     /// <summary>Moves the terminal's cursor to the top left, and clears what is below.</summary>
@@ -93,7 +93,7 @@ internal static class TopCommand
         }
     }
 
-    /// <summary>The store's revision on each node, and the time of that reading.</summary>
+    /// <summary>The store's revision on each node, and when it was read.</summary>
     private static Dictionary<string, (long Revision, long At)> RevisionsIn(ClusterView view)
     {
         long now = Stopwatch.GetTimestamp();

@@ -6,7 +6,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Auth;
 
-/// <summary><c>tls init</c> and <c>tls client</c>: a small CA, and its certificates for nodes and users.</summary>
+/// <summary><c>tls init</c> and <c>tls client</c>: create a small CA, and issue certificates for nodes and users.</summary>
 internal static class TlsCommand
 {
     private const int CaYears = 10;
@@ -19,7 +19,7 @@ internal static class TlsCommand
     /// <summary>The extended key usage clientAuth.</summary>
     private static readonly Oid ClientAuth = new("1.3.6.1.5.5.7.3.2");
 
-    /// <summary>Certificates are backdated by this much, because clocks differ.</summary>
+    /// <summary>Certificates are backdated by this much, to allow for clock skew.</summary>
     private static readonly TimeSpan ClockSkew = TimeSpan.FromHours(1);
 
     public static Command Create()

@@ -6,7 +6,7 @@ using RaftStore.Etcd;
 
 namespace RaftStore.Kvctl.Bench;
 
-/// <summary>One connection to the server under test. It prefers its own endpoint, and fails over to the next that accepts a connection.</summary>
+/// <summary>One connection to the server under test. It prefers its own endpoint, and fails over to the next endpoint that accepts a connection.</summary>
 internal abstract class BenchConnection : IDisposable
 {
     /// <summary>The error of a request that was still running when the run ended.</summary>
@@ -18,10 +18,10 @@ internal abstract class BenchConnection : IDisposable
     private const int ClientsPerEtcdConnection = 20;
     private const int MaxEtcdConnections = 12;
 
-    /// <summary>Longer than a busy node needs to accept a connection, but shorter than the OS timeout of two minutes for dropped packets.</summary>
+    /// <summary>The connect timeout. It is long enough for a busy node, but avoids the OS timeout of two minutes when packets are dropped.</summary>
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(2);
 
-    /// <summary>Creates the connections of a run; each connects at its first request. Every HTTP client has its own connection. About 20 gRPC clients share a
+    /// <summary>Creates the connections of a run; each connects on first use. Every HTTP client has its own connection. About 20 gRPC clients share a
     /// connection, as in etcd's own benchmark, and all endpoints get the same number of connections.</summary>
     public static BenchConnection[] Create(BenchOptions options, int clients)
     {
@@ -47,7 +47,7 @@ internal abstract class BenchConnection : IDisposable
         }
     }
 
-    /// <summary>Connects to the first endpoint that accepts; null if none does.</summary>
+    /// <summary>Connects to the first endpoint that accepts a connection; null if all endpoints fail.</summary>
     public static async Task<Stream?> TryConnectAsync(IEnumerable<Uri> endpoints, CancellationToken cancellationToken)
     {
         foreach (Uri endpoint in endpoints)

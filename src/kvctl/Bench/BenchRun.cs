@@ -30,7 +30,7 @@ internal sealed class BenchRun(BenchOptions options, TextWriter progress, Cancel
         }
     }
 
-    /// <summary>Writes the keys that will be read, and retries each until it is acknowledged. Gives up after many failures.</summary>
+    /// <summary>Writes the keys that will be read, and retries each write until it is acknowledged. Gives up after many failures.</summary>
     public async Task<BenchStats> PreloadAsync()
     {
         var stats = new BenchStats(from: 0, until: long.MaxValue);

@@ -2,7 +2,7 @@ using System.Diagnostics;
 
 namespace RaftStore.Kvctl.Bench;
 
-/// <summary>Counts the responses of a run, measured from <paramref name="from"/> until <paramref name="until"/>, in <see cref="Stopwatch"/> ticks.</summary>
+/// <summary>Counts the responses of a run between <paramref name="from"/> and <paramref name="until"/>, which are <see cref="Stopwatch"/> timestamps.</summary>
 /// <remarks>Recording is thread-safe. While clients run, read only <see cref="Succeeded"/> and <see cref="Failed"/>.</remarks>
 internal sealed class BenchStats(long from, long until)
 {
@@ -64,7 +64,7 @@ internal sealed class BenchStats(long from, long until)
 
 /// <summary>The result of one run.</summary>
 /// <param name="Measured">How long the measurement took.</param>
-/// <param name="ServerCpu">The CPU time that each server process used; null if it did not run the whole time.</param>
+/// <param name="ServerCpu">The CPU time that each server process used; null for a process that did not run the whole time.</param>
 /// <param name="GeneratorCpu">The CPU time that this process used.</param>
 internal sealed record BenchResult(int Clients, TimeSpan Measured, BenchStats Stats, IReadOnlyList<(int Pid, TimeSpan? Used)> ServerCpu, TimeSpan GeneratorCpu)
 {

@@ -10,7 +10,7 @@ internal sealed class LatencyHistogram
     private const int SubBucketBits = 7;
     private const int SubBuckets = 1 << SubBucketBits;
 
-    /// <summary>2^42 ns are 73 minutes, longer than any request may take. Larger values are clamped to this limit.</summary>
+    /// <summary>2^42 ns is 73 minutes, longer than any request may take. Larger values are clamped to this limit.</summary>
     private const int MaxValueBits = 42;
 
     private readonly long[] _counts = new long[(MaxValueBits - SubBucketBits + 1) * SubBuckets];
@@ -42,7 +42,7 @@ internal sealed class LatencyHistogram
         Max = Math.Max(Max, other.Max);
     }
 
-    /// <summary>The value that <paramref name="percent"/> of all values do not exceed; 0 if the histogram is empty.</summary>
+    /// <summary>The value at the percentile <paramref name="percent"/>; 0 if the histogram is empty.</summary>
     public long Percentile(double percent)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(percent);

@@ -16,7 +16,7 @@ internal sealed class RequestSource
     private readonly byte[] _value;
     private long? _pendingKey;
 
-    /// <param name="client">The client's number, so that clients with the same seed differ.</param>
+    /// <param name="client">The client's number, so that clients with the same seed send different requests.</param>
     /// <param name="sequence">The keys to write once each; null chooses keys at random.</param>
     public RequestSource(BenchOptions options, int client, KeySequence? sequence)
     {
@@ -36,7 +36,7 @@ internal sealed class RequestSource
             return null;
         }
 
-        // Changing the first bytes is enough to make each value new.
+        // Changing the first bytes is enough to make each value unique.
         _random.NextBytes(_value.AsSpan(0, Math.Min(sizeof(long), _value.Length)));
         bool isWrite = _options.Workload == BenchWorkload.Put || (_options.Workload == BenchWorkload.Mixed && _random.Next(100) >= _options.ReadPercent);
         return new BenchRequest(string.Create(CultureInfo.InvariantCulture, $"{KeyPrefix}{number:D18}"), isWrite ? _value : null);
@@ -46,15 +46,13 @@ internal sealed class RequestSource
     public void Acknowledge() => _pendingKey = null;
 }
 
-/// <summary>Gives each key number from <paramref name="first"/> up to, but excluding, <paramref name="end"/> to one client. Thread-safe.</summary>
+/// <summary>Assigns each key number from <paramref name="first"/> to <paramref name="end"/> (exclusive) to exactly one client. Thread-safe.</summary>
 internal sealed class KeySequence(long first, long end)
 {
     private long _next = first;
 
-    /// <summary>
-    /// Key numbers that no earlier run used. They start at the Unix time in milliseconds times 100,000, so two runs overlap only above 100 million
-    /// keys a second. 18 digits are enough until the year 2286.
-    /// </summary>
+    /// <summary> Key numbers that no earlier run used. They start at the Unix time in milliseconds times 100,000, so two runs overlap only if a run writes over
+    /// 100 million keys per second. 18 digits are enough until the year 2286. </summary>
     public static KeySequence Unused() => new(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() * 100_000, long.MaxValue);
 
     /// <summary>The next number; null if there are no more.</summary>

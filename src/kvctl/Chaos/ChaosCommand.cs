@@ -182,7 +182,7 @@ internal static class ChaosCommand
         }
     }
 
-    /// <summary>Gives a command an action that sets faults.</summary>
+    /// <summary>Sets a command's action to inject faults.</summary>
     /// <param name="build">Adds the faults to the plan, and returns the success message.</param>
     private static void SetAction(Command command, Func<Session, ChaosNodes, ChaosPlan, string> build) =>
         SetAction(command, _ => { }, build);

@@ -9,7 +9,7 @@ namespace RaftStore.Kvctl.Chaos;
 /// <param name="Address">Its client address; null if unknown.</param>
 internal sealed record ChaosNode(string Name, string Id, Uri? Address);
 
-/// <summary>The members of the cluster, and how to find them by name, number or id.</summary>
+/// <summary>The members of the cluster, with lookup by name, number or id.</summary>
 internal sealed class ChaosNodes
 {
     private ChaosNodes(IReadOnlyList<ChaosNode> all) => All = all;

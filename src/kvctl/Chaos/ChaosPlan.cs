@@ -15,7 +15,7 @@ internal sealed class ChaosPlan
     private readonly List<(ChaosNode From, ChaosNode To)> _cuts = [];
     private readonly List<(ChaosNode Node, FaultChange Change)> _nodeFaults = [];
 
-    /// <summary>Drops messages from one node to another. Both nodes are asked to drop them, so the fault works even if only one node complies.</summary>
+    /// <summary>Drops messages from one node to another. The fault is set on both nodes, so it works even if only one of them accepts the request.</summary>
     public void Cut(ChaosNode from, ChaosNode to)
     {
         _cuts.Add((from, to));

@@ -92,7 +92,7 @@ internal static class CheckCommand
             return ExitCode.Unavailable;
         }
 
-        // A run in which no requested fault happened proves nothing.
+        // If faults were requested but none was injected, the run proves nothing.
         return !summary.IsSuccess ? ExitCode.CheckFailed : summary.LacksFaults ? ExitCode.Unavailable : ExitCode.Ok;
     }
 
@@ -147,7 +147,7 @@ internal static class CheckCommand
         return faults;
     }
 
-    /// <summary>Finds the script. For the default script, also searches the checkout in which this program was built.</summary>
+    /// <summary>Finds the script. For the default script, also searches the source checkout that kvctl was built in.</summary>
     private static string FindScript(string path)
     {
         if (File.Exists(path))

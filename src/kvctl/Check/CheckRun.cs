@@ -25,7 +25,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
     /// <summary>Runs the check. Always ends the faults, revokes the leases and deletes the keys before it returns.</summary>
     public async Task<CheckSummary> RunAsync(CancellationToken cancellationToken)
     {
-        // The prefix is new, so this deletes nothing. The request fails if the user lacks write permission for the prefix.
+        // The prefix is new, so this deletes nothing. It only checks that the user has write permission for the prefix.
         await DeletePrefixAsync(cancellationToken);
         NodeConnection[] connections =
             [.. members.Nodes.Select(node => new NodeConnection(node, _clock, options.RequestTimeout, options.Tls, options.Authorization)
@@ -57,7 +57,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         await watch.BeginAsync(cancellationToken);
         long durationUs = await DriveAsync(load, workers, coordination, faults, cancellationToken);
 
-        // Any lease makes the log grow every second, and the states can only be compared while the log is idle.
+        // Revoke the leases first: any open lease adds a log entry every second, and states can be compared only while the log is idle.
         _revocations.AddRange(coordination.OpenLeases.Select(RevokeAsync));
         if (faults.Refusal is { } refusal)
         {

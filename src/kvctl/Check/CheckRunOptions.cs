@@ -48,7 +48,7 @@ internal sealed record CheckRunOptions
     /// <summary>Seed of the random choices. The same seed does not reproduce a run, because the timing differs.</summary>
     public required int Seed { get; init; }
 
-    /// <summary>The number of clients. Each has one request at a time.</summary>
+    /// <summary>The number of clients. Each client sends one request at a time.</summary>
     public required int Clients { get; init; }
 
     /// <summary>The number of keys that are written repeatedly.</summary>
@@ -78,7 +78,7 @@ internal sealed record CheckRunOptions
     /// <summary>Whether the nodes need --enable-fault-injection.</summary>
     public bool NeedsFaultInjection => Faults.Any(fault => fault is not (FaultKind.Kill or FaultKind.Pause));
 
-    /// <summary>Whether the script is needed.</summary>
+    /// <summary>Whether the faults need the script that kills and pauses nodes.</summary>
     public bool NeedsScript => Faults.Any(fault => fault is FaultKind.Kill or FaultKind.Pause);
 }
 

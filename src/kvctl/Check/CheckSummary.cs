@@ -25,7 +25,7 @@ internal sealed record CheckSummary
 
     public required IReadOnlyList<FaultSpan> Faults { get; init; }
 
-    /// <summary>The leaders during the run; empty if no response named one.</summary>
+    /// <summary>The leaders during the run; empty if no response named a leader.</summary>
     public IReadOnlyList<Leadership> Leaders { get; init; } = [];
 
     public required CheckResult Result { get; init; }
@@ -38,7 +38,7 @@ internal sealed record CheckSummary
     /// <summary>How many changes the watch showed.</summary>
     public int WatchedChanges { get; init; }
 
-    /// <summary>What the check of leases, sessions and locks found.</summary>
+    /// <summary>The result of checking leases, sessions and locks.</summary>
     public CoordinationResult Coordination { get; init; } = new([], [], []);
 
     /// <summary>Problems other than violations.</summary>

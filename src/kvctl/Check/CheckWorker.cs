@@ -32,13 +32,13 @@ internal sealed class CheckWorker(CheckRunOptions options, CheckLoad load, int n
             Record(ended, key);
             if (ended.Outcome != OperationOutcome.Ok)
             {
-                // A node without a leader refuses at once. Retrying in a tight loop would only waste CPU time.
+                // A node without a leader rejects requests at once, so retrying in a tight loop would waste CPU time.
                 await CheckLoad.DelayAsync(TimeSpan.FromMilliseconds(5), stop);
             }
         }
     }
 
-    /// <summary>Reads a key at a node. False if there was no response.</summary>
+    /// <summary>Reads a key from a node. Returns false if there was no response.</summary>
     public async Task<bool> ReadAsync(NodeConnection node, int key, CancellationToken stop)
     {
         Operation ended = await node.RunAsync(NewOperation(OperationKind.Get, load.RegisterKey(key)), stop);
@@ -111,7 +111,7 @@ internal sealed class CheckWorker(CheckRunOptions options, CheckLoad load, int n
 
     private string NextValue() => string.Create(CultureInfo.InvariantCulture, $"c{number}.{++_written}");
 
-    /// <summary>A recent revision, since older history may be compacted.</summary>
+    /// <summary>Picks a recent revision, because older history may be compacted.</summary>
     private long PastRevision() => _random.NextInt64(Math.Max(0, _newestRevision - 500), _newestRevision + 1);
 }
 
@@ -133,7 +133,7 @@ internal sealed class CheckLoad(CheckRunOptions options, IReadOnlyList<NodeConne
 
     public long NowUs => NodeConnection.NowUs(clock);
 
-    /// <summary>The exclusive end of the key range of the registers, the keys that are written repeatedly.</summary>
+    /// <summary>The exclusive end of the registers' key range. Registers are the keys that are written repeatedly.</summary>
     public string RegistersEnd { get; } = options.Prefix + "r0";
 
     /// <summary>True once the history has <see cref="CheckRunOptions.MaxOperations"/> operations. No more requests are sent then.</summary>

@@ -10,11 +10,11 @@ internal static class ClusterScript
     /// <summary>The errno for an executable file that names no interpreter.</summary>
     private const int ExecFormatError = 8;
 
-    /// <summary>The exit code with which the script refuses a command without doing anything.</summary>
+    /// <summary>The script's exit code when it rejects a command without doing anything.</summary>
     private const int Refused = 2;
 
     /// <summary>Runs the script directly if it is executable, otherwise with bash. The node's address is passed in an environment variable.</summary>
-    /// <returns>What went wrong, or null; and whether it is certain that nothing was done.</returns>
+    /// <returns>The error message or null, and whether the script definitely changed nothing.</returns>
     public static async Task<(string? Error, bool DidNothing)> RunAsync(string path, string verb, CheckNode node)
     {
         string called = $"{path} {verb} {node.Name}";

@@ -2,7 +2,7 @@ using RaftStore.Verification.Coordination;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>Runs the clients of leases, sessions and one lock, and checks their responses against the models.</summary>
+/// <summary>Runs the lease, session and lock clients, and checks their responses against the models.</summary>
 internal sealed class CoordinationCheck
 {
     /// <summary>The keys of the lease, session and lock clients are in this folder, below the run's prefix.</summary>
@@ -67,9 +67,9 @@ internal sealed class CoordinationCheck
     private Lifetime[] LifetimesOf<T>() where T : CoordinationWorker => [.. _clients.OfType<T>().SelectMany(client => client.Lifetimes)];
 }
 
-/// <summary>What the check of leases, sessions and locks found.</summary>
+/// <summary>The result of checking leases, sessions and locks.</summary>
 /// <param name="RuleViolations">The first few violations of each rule.</param>
-/// <param name="Counts">How much was checked, each with its name in JSON and its label for people.</param>
+/// <param name="Counts">Counts of the checked items. Each count has a JSON name and a display label.</param>
 /// <param name="Unchecked">The features ("leases", "sessions", "locks") that no client could use.</param>
 internal sealed record CoordinationResult(
     IReadOnlyList<RuleViolation> RuleViolations, IReadOnlyList<(string Name, string Label, int Count)> Counts, IReadOnlyList<string> Unchecked);

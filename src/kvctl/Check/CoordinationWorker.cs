@@ -2,10 +2,10 @@ using RaftStore.Verification.Coordination;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>A client of leases, sessions or locks. Sends one request at a time, each to another node, and records the responses. Not thread-safe.</summary>
+/// <summary>A client of leases, sessions or locks. Sends one request at a time, to the nodes in turn, and records the responses. Not thread-safe.</summary>
 internal abstract class CoordinationWorker(CheckLoad load, int seed)
 {
-    /// <summary>The pause before each request. It keeps these clients a small part of the load.</summary>
+    /// <summary>The pause before each request. The pause limits these clients to a small share of the load.</summary>
     private static readonly TimeSpan RequestDelay = TimeSpan.FromMilliseconds(20);
 
     private int _node;
@@ -64,7 +64,7 @@ internal abstract class CoordinationWorker(CheckLoad load, int seed)
 
         using HttpRequestMessage message = new(request.Method, FormattableString.Invariant(request.Target));
 
-        // Every write has content, so that the HTTP handler never resends the write automatically.
+        // Every write has a body, so that the HTTP handler never resends the write automatically.
         message.Content = request.Method == HttpMethod.Get ? null : new StringContent(request.Body, Encoding.UTF8, "application/json");
         foreach ((string name, string value) in request.Headers)
         {
@@ -97,7 +97,7 @@ internal abstract class CoordinationWorker(CheckLoad load, int seed)
         : problem.TryGetProperty("outcome", out JsonElement outcome) && outcome.ValueEquals("not-applied") ? ExchangeOutcome.NotApplied
         : ExchangeOutcome.Unknown;
 
-    /// <summary>Picks the next node round-robin. Skips nodes that are in backoff after a failure, unless all nodes are.</summary>
+    /// <summary>Picks the next node round-robin. Skips nodes that are in backoff after a failure, unless all nodes are in backoff.</summary>
     private NodeConnection NextNode()
     {
         IEnumerable<int> turns = Enumerable.Range(_node + 1, load.Nodes.Count).Select(turn => turn % load.Nodes.Count);

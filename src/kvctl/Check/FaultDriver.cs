@@ -4,14 +4,14 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>Injects faults, one after the other, and ends each of them. Not thread-safe.</summary>
+/// <summary>Injects and heals faults, one at a time. Not thread-safe.</summary>
 internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeConnection> nodes, RaftStoreClient client, Stopwatch clock, TextWriter log)
     : IDisposable
 {
     /// <summary>The maximum number of problems in the report.</summary>
     private const int MaxProblems = 50;
 
-    /// <summary>How long the check tries to end a fault.</summary>
+    /// <summary>How long the check keeps trying to heal a fault.</summary>
     private static readonly TimeSpan HealTimeout = TimeSpan.FromSeconds(30);
 
     private readonly CancellationTokenSource _aborted = new();
@@ -27,7 +27,7 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
     /// <summary>The current fault; null if there is none.</summary>
     public string? Now { get; private set; }
 
-    /// <summary>The faults that could not be started or ended; only the first ones if there are many.</summary>
+    /// <summary>The errors from injecting or healing faults. A long list is truncated.</summary>
     public IEnumerable<string> Problems => _omittedProblems == 0
         ? _problems : _problems.Append($"and {_omittedProblems} more faults that could not be started or ended");
 
@@ -60,7 +60,7 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
         }
     }
 
-    /// <summary>Ends all remaining faults. Tries each for <see cref="HealTimeout"/>.</summary>
+    /// <summary>Heals all remaining faults. Each fault is retried for up to <see cref="HealTimeout"/>.</summary>
     public async Task HealAsync()
     {
         while (_undo.TryPop(out (string What, bool IsTriedOnce, Func<Task<string?>> Undo) done))

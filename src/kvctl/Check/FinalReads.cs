@@ -3,11 +3,11 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>After the clients have stopped, reads every key on every node and compares the nodes' states. It waits for nodes that do not serve yet, until a
-/// timeout. Not thread-safe.</summary>
+/// <summary>After the clients have stopped, reads every key on every node and compares the nodes' states. Waits, with a timeout, for nodes that are not ready
+/// yet. Not thread-safe.</summary>
 internal sealed class FinalReads(TextWriter log, IReadOnlyList<NodeConnection> nodes)
 {
-    /// <summary>How long reading and comparing may take together.</summary>
+    /// <summary>The total timeout for reading the keys and comparing the states.</summary>
     public static readonly TimeSpan MaxTime = TimeSpan.FromSeconds(60);
 
     /// <summary>The timeout after Ctrl-C. An interrupted command has one minute, in which it must also delete the run's keys.</summary>
@@ -25,15 +25,15 @@ internal sealed class FinalReads(TextWriter log, IReadOnlyList<NodeConnection> n
     private readonly Stopwatch _sinceNote = new();
     private string? _waiting;
 
-    /// <summary>What went wrong.</summary>
+    /// <summary>The error messages for the report.</summary>
     public List<string> Problems { get; } = [];
 
     /// <summary>Reads every key on every node and compares the states.</summary>
     /// <param name="reader">The client that reads.</param>
     /// <param name="keys">How many keys there are.</param>
-    /// <param name="maxTime">The total timeout. Reading gets two thirds of it, to leave time for the comparison.</param>
+    /// <param name="maxTime">The total timeout. The reads may use two thirds of this time, to leave time for the comparison.</param>
     /// <param name="stop">Ends the wait. The states then count as not compared.</param>
-    /// <returns>What is known about the states. Does not throw on cancellation.</returns>
+    /// <returns>The result of the comparison. Does not throw on cancellation.</returns>
     public async Task<StateComparison> RunAsync(CheckWorker reader, int keys, TimeSpan maxTime, CancellationToken stop)
     {
         using var over = CancellationTokenSource.CreateLinkedTokenSource(stop);

@@ -1,7 +1,7 @@
 namespace RaftStore.Kvctl.Check;
 
 /// <summary>One leader's term.</summary>
-/// <param name="Term">The term that it leads.</param>
+/// <param name="Term">The leader's Raft term.</param>
 /// <param name="FromUs">When a response first named this leader, in microseconds since the run began.</param>
 internal sealed record Leadership(string Leader, long Term, long FromUs);
 

@@ -3,11 +3,11 @@ using static System.FormattableString;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>Acquires a lock and writes the fencing token to the key with the lock's name. Then releases the lock or lets it expire. Like a paused lock holder,
+/// <summary>Acquires a lock and writes the fencing token to a key named after the lock. Then releases the lock or lets it expire. Like a paused lock holder,
 /// the worker keeps writing until fencing rejects a write.</summary>
 internal sealed class LockWorker(CheckLoad load, int seed, string name) : CoordinationWorker(load, seed)
 {
-    /// <summary>The shortest TTL that the API allows, so that a holder that waits on a paused node loses the lock.</summary>
+    /// <summary>The shortest TTL that the API allows, so that a holder loses the lock while it waits for a paused node.</summary>
     private const int TtlMs = 1000;
 
     private readonly string _name = Uri.EscapeDataString(name);

@@ -8,8 +8,8 @@ using RaftStore.Verification.Operations;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>Sends operations to one node and records its exact responses. Never retries and never fails over, because the
-/// check is about the outcome of each single request. Thread-safe.</summary>
+/// <summary>Sends operations to one node and records its exact responses. Never retries and never fails over, because the check needs the outcome of each
+/// individual request. Thread-safe.</summary>
 internal sealed class NodeConnection : IDisposable
 {
     private readonly HttpClient _http;
@@ -38,7 +38,7 @@ internal sealed class NodeConnection : IDisposable
     /// <summary>The end of the backoff after a failed request, in microseconds since the run began.</summary>
     public long BackoffUntilUs { get; private set; }
 
-    /// <summary>The time of the clock in microseconds.</summary>
+    /// <summary>The stopwatch's elapsed time in microseconds.</summary>
     public static long NowUs(Stopwatch clock) => clock.Elapsed.Ticks / TimeSpan.TicksPerMicrosecond;
 
     /// <summary>Sends an operation and returns it with its timestamps and outcome. The outcome of a cancelled request is unknown.</summary>
@@ -74,7 +74,7 @@ internal sealed class NodeConnection : IDisposable
         return ended with { CompletedAt = NowUs(_clock) };
     }
 
-    /// <summary>Sends any request, and returns whether it succeeded and the response's body; null if there is no response.</summary>
+    /// <summary>Sends an arbitrary request. Returns whether it succeeded, and the response body; null if there is no response.</summary>
     public async Task<(bool IsOk, byte[] Body)?> SendAsync(HttpRequestMessage request)
     {
         try
@@ -139,7 +139,7 @@ internal sealed class NodeConnection : IDisposable
         return request;
     }
 
-    /// <summary>Half of the conditional puts are sent as transactions, which must behave the same.</summary>
+    /// <summary>Half of the conditional puts are sent as transactions, which must behave like conditional puts.</summary>
     private static bool IsTransaction(Operation operation) =>
         operation.Kind == OperationKind.Put && !operation.Condition.IsNone && (operation.Value![^1] - '0') % 2 == 0;
 

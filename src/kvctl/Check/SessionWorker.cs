@@ -3,7 +3,7 @@ using static System.FormattableString;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>Writes one key in a session. Retries each write until it is acknowledged, then resends that write or an older one, and reads the key.</summary>
+/// <summary>Writes one key in a session. Retries each write until it is acknowledged, then resends the same or an earlier write, and reads the key.</summary>
 internal sealed class SessionWorker(CheckLoad load, int seed, string prefix) : CoordinationWorker(load, seed)
 {
     /// <summary>The API promises to keep sessions and their results for ten minutes.</summary>
@@ -31,8 +31,8 @@ internal sealed class SessionWorker(CheckLoad load, int seed, string prefix) : C
         }
     }
 
-    /// <summary>Opens a session. All attempts share one idempotency key, so a lost response leaks no session. Any attempt may be the one that opened
-    /// it.</summary>
+    /// <summary>Opens a session. All attempts share one idempotency key, so a lost response leaks no session. Any attempt may have opened the
+    /// session.</summary>
     private async Task<Exchange> OpenAsync(CancellationToken stop)
     {
         Request open = new(ExchangeKind.Grant, HttpMethod.Post, $"/v1/sessions")

@@ -9,7 +9,7 @@ namespace RaftStore.Kvctl.Check;
 /// <param name="Problem">Why the states could not be compared.</param>
 internal sealed record StateComparison(bool? AreEqual, long Index, IReadOnlyDictionary<string, string> Hashes, string? Problem)
 {
-    /// <summary>Waits until all nodes have applied the same index, and compares their states there.</summary>
+    /// <summary>Waits until all nodes have applied the same index, and compares their states at that index.</summary>
     /// <param name="wait">Called with the reason each time the states cannot be compared yet.</param>
     /// <param name="stop">Ends the wait. The states then count as not compared; nothing is thrown.</param>
     public static async Task<StateComparison> MakeAsync(IReadOnlyList<NodeConnection> nodes, Func<string, Task> wait, CancellationToken stop)

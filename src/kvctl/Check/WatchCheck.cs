@@ -19,7 +19,7 @@ internal sealed class WatchCheck(RaftStoreClient client, string prefix) : IDispo
     private Task _watching = Task.CompletedTask;
     private long _newest;
 
-    /// <summary>The changes seen.</summary>
+    /// <summary>The number of changes received.</summary>
     public int Count => _seen.Count;
 
     /// <summary>Why the watch ended early; null if it did not end early.</summary>
@@ -28,7 +28,7 @@ internal sealed class WatchCheck(RaftStoreClient client, string prefix) : IDispo
     /// <inheritdoc/>
     public void Dispose() => _stop.Dispose();
 
-    /// <summary>Begins to watch, after everything that was written so far.</summary>
+    /// <summary>Starts the watch after the current revision.</summary>
     public async Task BeginAsync(CancellationToken cancellationToken)
     {
         // The watch begins at a known revision, so that it cannot miss the first change of the run.

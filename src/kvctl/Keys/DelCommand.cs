@@ -54,8 +54,8 @@ internal static class DelCommand
         return result.Deleted > 0 ? ExitCode.Ok : ExitCode.NotFound;
     }
 
-    /// <summary>Deletes a prefix in one step if the server allows it, else page by page from the front. No cursor is kept between pages, so neither compaction
-    /// nor concurrent writers can end the deletion early.</summary>
+    /// <summary>Deletes a prefix in one request if the server allows it, otherwise page by page in key order. No cursor is kept between pages, so neither
+    /// compaction nor concurrent writers can end the deletion early.</summary>
     public static async Task<DeleteResult> DeletePrefixAsync(Session session, byte[] prefix, CancellationToken cancellationToken)
     {
         KeyRange everything = KeyRange.Prefix(prefix);
@@ -75,7 +75,7 @@ internal static class DelCommand
                     cancellationToken: cancellationToken);
                 bool isLast = page.Items.Count < 2 || (page.Cursor is null && pageSize == ListOptions.MaxPageSize);
 
-                // A range's end is exclusive, and the page's last key may be too long to append a byte to. So that key is left for the next batch.
+                // Leave the page's last key for the next batch. A range's end is exclusive, and appending a byte to that key could exceed the key size limit.
                 KeyRange batch = isLast ? everything : KeyRange.Between(page.Items[0].Key, page.Items[^1].Key);
                 if (await TryDeleteAsync(session.Client, batch, cancellationToken) is not { } result)
                 {
@@ -105,7 +105,7 @@ internal static class DelCommand
         }
     }
 
-    /// <summary>Deletes a range; null when it holds more keys than one revision may touch.</summary>
+    /// <summary>Deletes a range. Returns null if the range has more keys than one revision may change.</summary>
     private static async Task<DeleteResult?> TryDeleteAsync(RaftStoreClient client, KeyRange range, CancellationToken cancellationToken)
     {
         try

@@ -129,7 +129,7 @@ internal sealed partial class ClusterDirectory(string root)
         return string.Join('\n', text.Split('\n').TakeLast(text.EndsWith('\n') ? lines + 1 : lines));
     }
 
-    /// <summary>Deletes the cluster's files by name, so that anything else in the directory stays.</summary>
+    /// <summary>Deletes the cluster's files by name, so that other files in the directory are kept.</summary>
     public void DeleteFiles()
     {
         string[] names = [.. Enumerable.Range(1, Size).SelectMany(node => new[] { $"n{node}", $"n{node}.replaced" }), "run", "logs", "tls"];

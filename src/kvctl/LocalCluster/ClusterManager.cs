@@ -9,7 +9,7 @@ namespace RaftStore.Kvctl.LocalCluster;
 /// <summary>Carries out one command of <c>kvctl cluster</c>. Failures are thrown as <see cref="ClusterException"/>.</summary>
 internal sealed class ClusterManager
 {
-    /// <summary><c>kvctl check</c> sets this variable to the target node's address, so that no fault hits a node of the same name in another cluster.</summary>
+    /// <summary><c>kvctl check</c> sets this variable to the target node's address, so that faults never hit a same-named node of another cluster.</summary>
     private const string NodeAddressVariable = "RAFTSTORE_NODE_ADDRESS";
 
     private const int MaxNodes = 9;
@@ -160,7 +160,7 @@ internal sealed class ClusterManager
         return ForwardAsync("status");
     }
 
-    /// <summary>Loads the cluster, and returns the number of the node that <c>1</c>, <c>n1</c> or <c>leader</c> means.</summary>
+    /// <summary>Loads the cluster, and resolves <c>1</c>, <c>n1</c> or <c>leader</c> to a node number.</summary>
     public async Task<int> ResolveAsync(string? word)
     {
         Load();
@@ -323,7 +323,7 @@ internal sealed class ClusterManager
         }
     }
 
-    /// <param name="discardLeftover">Whether to delete what a failed first start left behind, if that start used another base port.</param>
+    /// <param name="discardLeftover">Whether to delete the files of a failed first start that used a different base port.</param>
     private bool TryLoad(bool discardLeftover = false)
     {
         if (!_cluster.TryLoad())
@@ -418,7 +418,7 @@ internal sealed class ClusterManager
         }
     }
 
-    /// <summary>Fails if no node runs. Another cluster may then be using the ports, and must not get the request.</summary>
+    /// <summary>Fails if no node runs. Another cluster may then be using the ports, and the request must not go to that cluster.</summary>
     private void RequireRunning()
     {
         if (_cluster.Nodes.All(node => _cluster.Find(node) is null))
@@ -474,7 +474,7 @@ internal sealed class ClusterManager
         return WaitForExitAsync(StopTimeout, nodes);
     }
 
-    /// <summary>Waits until the nodes have exited, and kills those that outlast the timeout. Ctrl-C does not end the wait.</summary>
+    /// <summary>Waits until the nodes have exited, and kills any node that still runs after the timeout. Ctrl-C does not end the wait.</summary>
     private async Task WaitForExitAsync(TimeSpan timeout, params int[] nodes)
     {
         var waited = Stopwatch.StartNew();
@@ -530,7 +530,7 @@ internal sealed class ClusterManager
         }
     }
 
-    /// <summary>Returns the leader according to the first running node that knows one. Even error responses have the leader header.</summary>
+    /// <summary>Asks the running nodes in turn, and returns the first leader reported. Even error responses have the leader header.</summary>
     private async Task<int?> FindLeaderAsync()
     {
         using HttpClient http = CreateHttpClient();

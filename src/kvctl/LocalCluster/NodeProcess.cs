@@ -5,7 +5,8 @@ namespace RaftStore.Kvctl.LocalCluster;
 /// <summary>A server process that outlives kvctl and its terminal. Its pid file also holds its start time, so a reused pid is never signalled.</summary>
 internal sealed partial record NodeProcess(int Id, bool IsPaused)
 {
-    /// <summary>Redirects output to the log, <c>$0</c>, and detaches from the terminal. macOS has no <c>setsid</c>, so there it only ignores signals.</summary>
+    /// <summary>Redirects output to the log, <c>$0</c>, and detaches from the terminal. macOS has no <c>setsid</c>, so the script only ignores signals
+    /// there.</summary>
     private const string DetachScript = """trap '' HUP INT QUIT TSTP; exec $(command -v setsid) "$@" </dev/null >>"$0" 2>&1""";
 
     private const int SigTerm = 15;
@@ -85,7 +86,7 @@ internal sealed partial record NodeProcess(int Id, bool IsPaused)
     }
 
     /// <summary>Returns the state letter of a process, as in ps(1), and its start time as opaque text; null if there is no such process.</summary>
-    /// <remarks>On Unix, <see cref="Process"/> cannot tell a paused process or a zombie, and its start time moves when the clock is set.</remarks>
+    /// <remarks>On Unix, <see cref="Process"/> cannot detect a paused or zombie process, and its start time changes when the system clock is set.</remarks>
     private static (char State, string StartTime)? Inspect(int id)
     {
         try

@@ -14,7 +14,7 @@ internal static class ChildProcess
     /// <summary>The time between SIGTERM and SIGKILL.</summary>
     private static readonly TimeSpan TerminateGracePeriod = TimeSpan.FromSeconds(5);
 
-    /// <summary>How often descendants are recorded. Ctrl-C ends a shell before kvctl could find its children.</summary>
+    /// <summary>How often descendants are recorded. After Ctrl-C it would be too late, because a child shell exits at once.</summary>
     private static readonly TimeSpan ScanPeriod = TimeSpan.FromMilliseconds(500);
 
     private static readonly TimeSpan PollPeriod = TimeSpan.FromMilliseconds(50);
@@ -34,7 +34,7 @@ internal static class ChildProcess
             tree.RecordChildren();
         }
 
-        // A program that ends by itself may leave a daemon behind on purpose.
+        // If the program exited on its own, do not kill its descendants: it may have started a daemon on purpose.
         if ((!end.IsCancellationRequested && process.ExitCode < SignalExitCodeBase) || await WaitForExitAsync(tree, InterruptGracePeriod, lost))
         {
             return process.ExitCode;

@@ -6,7 +6,7 @@ namespace RaftStore.Kvctl.Migration;
 
 /// <summary>Watches a range. It keeps only the newest pending change of each key, so its memory is bounded by the number of keys.</summary>
 /// <param name="source">The store to follow.</param>
-/// <param name="after">The first change is the one after this revision.</param>
+/// <param name="after">The watch starts after this revision.</param>
 internal sealed class ChangeFeed(EtcdClient source, KeySpan range, long after)
 {
     /// <summary>The maximum number of watch responses that wait to be merged. They are merged after every copied batch.</summary>
@@ -23,7 +23,7 @@ internal sealed class ChangeFeed(EtcdClient source, KeySpan range, long after)
     /// <summary>The number of changes received.</summary>
     public long Seen { get; private set; }
 
-    /// <summary>Reads the changes until cancellation. An error ends <see cref="WaitAsync"/> too.</summary>
+    /// <summary>Reads the changes until cancellation. An error also makes <see cref="WaitAsync"/> throw.</summary>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         Exception? end = null;
@@ -45,7 +45,7 @@ internal sealed class ChangeFeed(EtcdClient source, KeySpan range, long after)
     }
 
     /// <summary>Waits until there are changes.</summary>
-    /// <exception cref="EtcdException">The store cannot be followed any more.</exception>
+    /// <exception cref="EtcdException">The watch has failed permanently.</exception>
     public async Task WaitAsync(CancellationToken cancellationToken)
     {
         if (Waiting == 0 && await _responses.Reader.WaitToReadAsync(cancellationToken))

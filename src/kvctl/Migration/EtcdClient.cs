@@ -5,7 +5,7 @@ using RaftStore.Etcd;
 namespace RaftStore.Kvctl.Migration;
 
 /// <summary>A gRPC client for etcd or RaftStore. It retries a failed call on the next endpoint, so every call must be idempotent.</summary>
-/// <param name="endpoints">Its client addresses.</param>
+/// <param name="endpoints">The store's client addresses.</param>
 /// <param name="timeout">How long one attempt may take.</param>
 internal sealed class EtcdClient(IReadOnlyList<Uri> endpoints, EtcdAccess access, TimeSpan timeout) : IDisposable
 {

@@ -5,7 +5,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Migration;
 
-/// <summary>Copies an etcd into another store, follows its changes until the cutover, and compares the two at the end.</summary>
+/// <summary>Copies an etcd cluster into another store, mirrors changes until the cutover, and then compares both stores.</summary>
 /// <remarks>Locks and elections order their waiters by create revision. So the keys of each directory (the name up to the last slash) are created in their
 /// original order.</remarks>
 internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient target, KeySpan range, LeaseCopies leases)
@@ -89,7 +89,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
         }
     }
 
-    /// <summary>Compares the stores. Meanwhile changes are still copied.</summary>
+    /// <summary>Compares the stores. Changes are still copied during the comparison.</summary>
     /// <returns>The keys that remain different.</returns>
     public async Task<List<KeyPair>> CompareAsync(ChangeFeed feed, CancellationToken cancellationToken)
     {
@@ -109,8 +109,8 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
         return different;
     }
 
-    /// <summary>Raises the target's revision. The source revisions that clients remember then count as compacted, so the clients read everything
-    /// again.</summary>
+    /// <summary>Raises the target's revision, so that revisions from the source count as compacted. Clients that resume from such a revision then reload all
+    /// keys.</summary>
     private async Task BumpRevisionAsync(long sourceRevision, CancellationToken cancellationToken)
     {
         try
@@ -199,7 +199,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
         return [.. response.Responses!.SelectMany(response => response.ResponseRange!.Kvs ?? [])];
     }
 
-    /// <summary>Applies changes of different keys to the new store, in transactions of limited size.</summary>
+    /// <summary>Applies changes to distinct keys in the new store, in transactions of limited size.</summary>
     private async Task WriteAsync(List<Event> changes, CancellationToken cancellationToken)
     {
         List<RequestOp> batch = [];
@@ -262,8 +262,8 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
     }
 }
 
-/// <summary>Keeps the creation order within a directory. Keys of one transaction share a revision and are ordered by name, so a batch may only hold
-/// ascending names.</summary>
+/// <summary>Keeps the creation order within a directory. Keys of one transaction share a revision and are ordered by name, so the names in a batch must be in
+/// ascending order.</summary>
 internal sealed class CreationOrder
 {
     private readonly Dictionary<ReadOnlyMemory<byte>, ReadOnlyMemory<byte>> _last = new(KeyComparer.Instance);

@@ -4,7 +4,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Migration;
 
-/// <summary><c>import FILE</c>: writes what <c>export</c> wrote.</summary>
+/// <summary><c>import FILE</c>: loads a file that <c>export</c> created.</summary>
 internal static class ImportCommand
 {
     /// <summary>Keys per transaction. A transaction can write at most 128 keys.</summary>
@@ -124,8 +124,7 @@ internal static class ImportCommand
         return ExitCode.Ok;
     }
 
-    /// <summary>Raises the revision if the store is empty, because the store then takes over from the exported one. A non-empty store keeps its
-    /// history.</summary>
+    /// <summary>Raises the revision if the store is empty, because it then replaces the exported store. A non-empty store keeps its history.</summary>
     private static async Task BumpIfEmptyAsync(Session session, CancellationToken cancellationToken)
     {
         string reason = "the store has keys already";

@@ -6,7 +6,7 @@ namespace RaftStore.Kvctl.Migration;
 /// <summary>Lists and compares the keys of stores.</summary>
 internal static class StoreListing
 {
-    /// <summary>How many bytes of values a page should have. The size of one page decides the number of keys in the next.</summary>
+    /// <summary>The target size of a page's values, in bytes. The size of each page determines the key limit of the next page.</summary>
     public const int PageBytes = 1 << 20;
 
     private const int MinPageKeys = 4;
@@ -40,8 +40,8 @@ internal static class StoreListing
     }
 
     /// <summary>Finds the keys that differ between two stores.</summary>
-    /// <param name="left">One store's keys, in their order.</param>
-    /// <param name="right">The other store's keys, in their order.</param>
+    /// <param name="left">The first store's keys, sorted.</param>
+    /// <param name="right">The second store's keys, sorted.</param>
     public static async IAsyncEnumerable<KeyPair> CompareAsync(
         IAsyncEnumerable<KeyValue> left, IAsyncEnumerable<KeyValue> right, [EnumeratorCancellation] CancellationToken cancellationToken)
     {

@@ -53,7 +53,7 @@ internal sealed class ClusterView
         }
     }
 
-    /// <summary>The first two members with different hashes at the same applied index: their states have diverged.</summary>
+    /// <summary>The first two members whose states have diverged: their hashes differ at the same applied index.</summary>
     public (MemberRow One, MemberRow Other)? Divergence => (
         from one in Rows
         from other in Rows
@@ -76,7 +76,7 @@ internal sealed class ClusterView
             .Select(cluster => $"{string.Join(", ", cluster)} {(cluster.Count() == 1 ? "belongs" : "belong")} to another cluster, {cluster.Key}"));
 
     /// <summary>Queries all nodes in parallel.</summary>
-    /// <exception cref="RaftStoreException">Every node refuses the user, or has a certificate that is not trusted.</exception>
+    /// <exception cref="RaftStoreException">Every node denies access or has an untrusted certificate.</exception>
     public static async Task<ClusterView> TakeAsync(Session session, CancellationToken cancellationToken)
     {
         using var client = new RaftStoreClient(new RaftStoreClientOptions
@@ -124,7 +124,7 @@ internal sealed class ClusterView
     private static bool IsRejection(RaftStoreException? failure) =>
         failure is { Status: 401 or 403 } or { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } };
 
-    /// <summary>Queries the leader first, because only it knows the members' health.</summary>
+    /// <summary>Queries the leader first, because only the leader knows the members' health.</summary>
     private static async Task<(ClusterStatus? Cluster, bool IsFromLeader)> ClusterOfAsync(RaftStoreClient client, StatusResponse[] responses,
         CancellationToken cancellationToken)
     {
@@ -170,7 +170,7 @@ internal sealed class ClusterView
 
         foreach (StatusResponse response in left)
         {
-            // An endpoint that does not respond gets a row only if the user specified it, because some default endpoints usually have no node.
+            // An unreachable endpoint gets a row only if the user specified it, because some default endpoints are usually unused.
             if (response.Status is not null || hasExplicitEndpoints)
             {
                 rows.Add(new MemberRow(response.Status?.Name, response.Endpoint, response.Status, null, false));
@@ -203,7 +203,7 @@ internal sealed record ForeignNode(string Address, string ClusterId);
 /// <param name="Name">The member's name; null for an endpoint that did not respond and belongs to no known member.</param>
 /// <param name="Endpoint">Its client address.</param>
 /// <param name="Status">What the member reports; null if it did not respond.</param>
-/// <param name="Member">What the cluster reports about it; null if unknown.</param>
+/// <param name="Member">What the cluster reports about the member; null if unknown.</param>
 /// <param name="IsFromLeader">Whether <paramref name="Member"/> comes from the leader. Only the leader knows the health of the others.</param>
 internal sealed record MemberRow(string? Name, Uri? Endpoint, NodeStatus? Status, ClusterMember? Member, bool IsFromLeader)
 {
@@ -223,10 +223,10 @@ internal sealed record MemberRow(string? Name, Uri? Endpoint, NodeStatus? Status
         _ => "healthy",
     };
 
-    /// <summary>The text for a member that is too far behind for the leader's log, and gets a snapshot instead.</summary>
+    /// <summary>The status text for a member that is receiving a snapshot, because it lags too far to catch up from the log.</summary>
     public static string Describe(SnapshotTransfer snapshot) => $"receiving snapshot, {snapshot.HeldBytes * 100 / Math.Max(1, snapshot.Bytes)} %";
 
-    /// <summary>How many committed entries the member still lacks; null if it does not respond, because the number is unknown then.</summary>
+    /// <summary>How many committed entries the member still lacks; null if the member does not respond.</summary>
     public long? LagBehind(long commitIndex) =>
         Status is { Role: not null } status ? Member?.Lag ?? Math.Max(0, commitIndex - status.AppliedIndex) : null;
 }

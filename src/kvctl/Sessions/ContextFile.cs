@@ -38,7 +38,7 @@ internal sealed class ContextFile
 
     private JsonObject Contexts => Part("contexts");
 
-    /// <summary>The tokens of <c>kvctl login</c>, by the addresses of the nodes.</summary>
+    /// <summary>The tokens saved by <c>kvctl login</c>, keyed by node address.</summary>
     private JsonObject Tokens => Part("tokens");
 
     /// <summary>Reads <c>$XDG_CONFIG_HOME/kvctl/contexts.json</c>, or <c>~/.config/kvctl/contexts.json</c>; a missing file has no contexts.</summary>
@@ -75,7 +75,7 @@ internal sealed class ContextFile
             ? $"there is no context '{name}'; save one with kvctl context add NAME --endpoints URL,…"
             : $"there is no context '{name}'; there are {string.Join(", ", Names)}");
 
-    /// <summary>Adds a context, or changes the one with that name.</summary>
+    /// <summary>Adds a context, or updates the existing context with that name.</summary>
     public void Set(string name, SavedContext context)
     {
         if (Contexts[name] is not JsonObject saved)

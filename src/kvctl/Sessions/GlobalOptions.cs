@@ -106,7 +106,7 @@ internal sealed class GlobalOptions
     /// <summary>The file in <c>--cacert</c> or <c>KVCTL_CACERT</c>; null if neither is set.</summary>
     public string? CaFile(ParseResult parsed, CommandIo io) => Path(parsed, io, _caFile, "KVCTL_CACERT");
 
-    /// <summary>Which cluster to talk to: the one the command line names, else KVCTL_ENDPOINTS, else the saved context in use.</summary>
+    /// <summary>Selects the cluster. The command line takes precedence, then KVCTL_ENDPOINTS, then the current saved context.</summary>
     public Target Target(ParseResult parsed, CommandIo io)
     {
         string? given = parsed.GetValue(_endpoints);
@@ -169,7 +169,7 @@ internal sealed class GlobalOptions
 
 /// <summary>The cluster that a command talks to.</summary>
 /// <param name="Endpoints">Client addresses of its nodes.</param>
-/// <param name="IsExplicit">False if the endpoints are the defaults, some of which usually have no node.</param>
-/// <param name="ClusterId">The expected cluster id; null if the endpoints decide.</param>
+/// <param name="IsExplicit">False if the endpoints are the defaults, some of which are usually unused.</param>
+/// <param name="ClusterId">The expected cluster id; null to accept the cluster at the endpoints.</param>
 /// <param name="Context">The saved context that supplied the endpoints, or null.</param>
 internal sealed record Target(IReadOnlyList<Uri> Endpoints, bool IsExplicit, string? ClusterId, SavedContext? Context = null);

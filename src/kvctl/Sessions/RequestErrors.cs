@@ -6,7 +6,7 @@ namespace RaftStore.Kvctl.Sessions;
 /// <summary>Reports a failed request: whether it changed anything, why it failed, what to do. Chooses the exit code.</summary>
 internal static class RequestErrors
 {
-    /// <summary>Servers name parameters of the HTTP API in their errors. This table translates them to kvctl's options.</summary>
+    /// <summary>Server errors mention HTTP API parameters. This table translates those parameters to kvctl's options.</summary>
     private static readonly (string Api, string Kvctl)[] Translations =
     [
         ("?force=true", "--force"),
@@ -77,7 +77,7 @@ internal static class RequestErrors
         _ => "read the key",
     };
 
-    /// <summary>The server's explanation, which also says what to do; or else the error that this client saw.</summary>
+    /// <summary>The server's error message, which also says what to do. Without such a message, returns the client-side error.</summary>
     private static string ReasonOf(RaftStoreException failure)
     {
         if (failure is not { Status: >= 300, Detail: { Length: > 0 } detail })

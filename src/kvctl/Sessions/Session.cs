@@ -8,7 +8,7 @@ namespace RaftStore.Kvctl.Sessions;
 /// <summary>One run of a command: its options, its client and its output.</summary>
 internal sealed class Session : IDisposable
 {
-    /// <summary><c>kvctl lock</c> passes the lock's fencing token to its child process in this variable. If it is set, writes carry that token.</summary>
+    /// <summary><c>kvctl lock</c> passes the lock's fencing token to its child process in this variable. Writes include the token if it is set.</summary>
     public const string FenceVariable = "RAFTSTORE_FENCE";
 
     private const int MaxKeyBytes = Kv.HardLimits.MaxKeyBytes;
@@ -62,7 +62,7 @@ internal sealed class Session : IDisposable
 
     public IReadOnlyList<Uri> Endpoints { get; }
 
-    /// <summary>Whether the user specified the endpoints. If false, they are the defaults, some of which usually have no node.</summary>
+    /// <summary>Whether the user specified the endpoints. If false, they are the defaults, some of which are usually unused.</summary>
     public bool HasExplicitEndpoints { get; }
 
     /// <summary>Whether the endpoints come from a saved context.</summary>

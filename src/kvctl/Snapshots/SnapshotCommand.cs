@@ -2,12 +2,12 @@ using RaftStore.Kvctl.Sessions;
 
 namespace RaftStore.Kvctl.Snapshots;
 
-/// <summary><c>snapshot save</c>, <c>inspect</c> and <c>restore</c>: backups, and new clusters from them.</summary>
+/// <summary><c>snapshot save</c>, <c>inspect</c> and <c>restore</c>: create and verify backups, and start new clusters from them.</summary>
 internal static class SnapshotCommand
 {
     private const string DefaultName = "n1";
 
-    /// <summary>Where a server started without flags listens for peers.</summary>
+    /// <summary>The server's default peer address.</summary>
     private const string DefaultPeer = "127.0.0.1:7500";
 
     public static Command Create() =>

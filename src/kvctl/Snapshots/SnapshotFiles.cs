@@ -10,7 +10,7 @@ namespace RaftStore.Kvctl.Snapshots;
 
 /// <summary>The options of <c>snapshot restore</c>.</summary>
 /// <param name="Data">The data directory.</param>
-/// <param name="Name">The only member.</param>
+/// <param name="Name">The name of the new cluster's only member.</param>
 /// <param name="Peer">The member's peer address.</param>
 /// <param name="Bump">How far to raise the revision; null for the default.</param>
 internal sealed record RestoreTarget(string Data, string Name, string Peer, long? Bump);
@@ -83,7 +83,7 @@ internal static class SnapshotFiles
     /// <summary>Verifies a whole snapshot file, and passes the result to <c>run</c>.</summary>
     private static int WithFile(Session session, string file, Func<BackupFile, int> run)
     {
-        // Reading a pipe would wait for a writer.
+        // Reject special files, because reading a pipe would block until another process writes to it.
         if (FileSystems.IsSpecialFile(file))
         {
             throw new UsageException($"'{file}' is a device or a pipe; name a file");

@@ -104,7 +104,7 @@ internal static class SnapshotSave
         : string.Create(CultureInfo.InvariantCulture,
             $"saved revision {backup.Facts.Revision} to {file}: {Words.Count(backup.Facts.Keys, "key")}, {backup.Metadata.LengthBytes} bytes, verified\n"));
 
-    /// <summary>Prints progress, and syncs the file as it grows. One large sync at the end would hold up a node on the same disk.</summary>
+    /// <summary>Prints progress, and syncs the file as it grows. One large sync at the end would stall a node on the same disk.</summary>
     private sealed class Progress(Session session, IFile written) : IProgress<long>
     {
         private const int PeriodMs = 1000;

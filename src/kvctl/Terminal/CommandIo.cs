@@ -32,7 +32,7 @@ internal sealed record CommandIo
     /// <summary>Writes one line to standard error, with control characters escaped.</summary>
     public void Note(string line) => Say("kvctl: " + Escape.Terminal(line));
 
-    /// <summary>Writes a message to standard error as it is. On a terminal, it is wrapped between words.</summary>
+    /// <summary>Writes a message to standard error without escaping. On a terminal, the message is word-wrapped.</summary>
     public void Say(string text) => Error.WriteLine(ErrorWidth() is { } width ? Words.Wrap(text, width) : text);
 
     public static CommandIo OfProcess() => new()

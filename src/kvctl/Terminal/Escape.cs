@@ -1,8 +1,6 @@
 namespace RaftStore.Kvctl.Terminal;
 
-/// <summary>
-/// Makes bytes safe to print: a stored value must not control the terminal of its reader.
-/// </summary>
+/// <summary>Makes bytes safe to print, so that a stored value cannot send control sequences to the user's terminal.</summary>
 internal static class Escape
 {
     /// <summary>For a terminal: keeps newlines and tabs, and escapes all other control characters.</summary>
@@ -74,7 +72,7 @@ internal static class Escape
         }
     }
 
-    /// <summary>Control characters (C0, DEL, C1), and the marks that reorder the text around them.</summary>
+    /// <summary>Control characters (C0, DEL, C1), and Unicode bidirectional formatting characters.</summary>
     private static bool IsUnsafe(Rune rune) =>
         rune.Value < 0x20 || rune.Value is (>= 0x7F and <= 0x9F) or (>= 0x202A and <= 0x202E) or (>= 0x2066 and <= 0x2069)
             or 0x200E or 0x200F or 0x2028 or 0x2029;

@@ -1,6 +1,6 @@
 namespace RaftStore.Kvctl.Terminal;
 
-/// <summary>Standard input with cancellable reads, which the console's stream lacks.</summary>
+/// <summary>Wraps standard input to make reads cancellable. The console's own stream does not support cancellation.</summary>
 internal sealed class InterruptibleInput(Stream input) : Stream
 {
     public override bool CanRead => true;

@@ -29,7 +29,7 @@ internal sealed partial class StandardOutput : Stream
         set => throw new NotSupportedException();
     }
 
-    /// <summary>Opens standard output. Other systems than Linux get the console's stream, which ignores a broken pipe.</summary>
+    /// <summary>Opens standard output. On systems other than Linux, returns the console's stream, which ignores a broken pipe.</summary>
     public static Stream Open() => OperatingSystem.IsLinux() ? new StandardOutput() : Console.OpenStandardOutput();
 
     /// <inheritdoc/>

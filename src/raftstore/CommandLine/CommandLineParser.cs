@@ -4,7 +4,7 @@ using RaftStore.Cluster.Settings;
 
 namespace RaftStore.Daemon.CommandLine;
 
-/// <summary>Reads the command line into settings by name. <see cref="SettingsLoader"/> interprets them.</summary>
+/// <summary>Parses the command line into name-value pairs. <see cref="SettingsLoader"/> interprets them.</summary>
 internal sealed class CommandLineParser
 {
     /// <summary>Maps etcd's flags to the corresponding flags of this program.</summary>
@@ -26,7 +26,7 @@ internal sealed class CommandLineParser
     private readonly RootCommand _root;
     private readonly List<Option> _options = [];
 
-    /// <summary>Makes an option for each of <see cref="FlagSet.All"/>.</summary>
+    /// <summary>Creates an option for each flag in <see cref="FlagSet.All"/>.</summary>
     public CommandLineParser()
     {
         _root = new RootCommand(

@@ -5,7 +5,7 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Daemon.CommandLine;
 
-/// <summary>Reads settings from <c>appsettings.json</c>, the environment and the command line, in rising precedence. Unknown names are refused.</summary>
+/// <summary>Reads settings from <c>appsettings.json</c>, the environment and the command line, in increasing precedence. Unknown names are refused.</summary>
 internal static partial class SettingSources
 {
     /// <summary>The section of <c>appsettings.json</c> with the framework's log levels.</summary>
@@ -100,7 +100,7 @@ internal static partial class SettingSources
     }
 
     /// <summary>True for a variable that Kubernetes sets for a service, such as <c>RAFTSTORE_CLIENT_SERVICE_HOST</c> or <c>RAFTSTORE_CLIENT_PORT_7400_TCP</c>.
-    /// A <c>…_PORT</c> variable can be told from a misspelt setting only by its value.</summary>
+    /// Only the value distinguishes a <c>…_PORT</c> variable from a misspelt setting.</summary>
     private static bool IsServiceLink(string variable, string? value) => ServiceLink().IsMatch(variable)
         || (variable.EndsWith("_PORT", StringComparison.Ordinal) && value?.Split("://") is ["tcp" or "udp" or "sctp", _]);
 

@@ -9,8 +9,8 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Daemon.Recovery;
 
-/// <summary><c>raftstore recover</c>: makes a new cluster with one member from a single data directory, after a majority of the old cluster is lost for good.
-/// The directory's node must not be running.</summary>
+/// <summary><c>raftstore recover</c>: creates a one-member cluster from a single data directory, after the old cluster has permanently lost its quorum. The
+/// directory's node must not be running.</summary>
 internal static class RecoverCommand
 {
     /// <summary>The command's name.</summary>

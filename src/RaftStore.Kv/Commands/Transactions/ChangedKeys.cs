@@ -2,8 +2,8 @@ using System.Runtime.InteropServices;
 
 namespace RaftStore.Kv.Commands.Transactions;
 
-/// <summary>The keys that operations of a transaction change. In a plain transaction, no key is put twice, or put and deleted. Two deletes may overlap, and so
-/// may the two branches of a transaction, because only one of them is executed.</summary>
+/// <summary>The keys that a transaction changes. A plain transaction must not put a key twice, or both put and delete it. Deletes may overlap each other. The
+/// two branches may change the same key, because only one branch is executed.</summary>
 internal sealed class ChangedKeys(int expectedPuts)
 {
     private readonly List<(ReadOnlyMemory<byte> Key, Branch Branch)> _puts = new(expectedPuts);

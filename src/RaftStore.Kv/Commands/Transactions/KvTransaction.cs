@@ -1,7 +1,7 @@
 namespace RaftStore.Kv.Commands.Transactions;
 
-/// <summary>Comparisons, and two lists of operations: one is executed if all comparisons hold, the other if not. Everything happens in one revision, or nothing
-/// does.</summary>
+/// <summary>A list of comparisons and two branches. The success branch runs if all comparisons hold; otherwise the failure branch runs. The branch is applied
+/// atomically, in one revision.</summary>
 /// <remarks>Layout of the command, of kind 7:
 /// <code>
 ///  0  kind 7, format 1, 0, 0
@@ -17,7 +17,7 @@ namespace RaftStore.Kv.Commands.Transactions;
 /// <param name="failure">Executed if any comparison fails.</param>
 public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperations success, KvOperations failure) : IKvCommand
 {
-    /// <summary>The most comparisons, and the most operations per branch. As in etcd, a nested transaction gets what its parent leaves unused.</summary>
+    /// <summary>Maximum number of comparisons, and of operations per branch. As in etcd, a nested transaction shares this limit with its parent.</summary>
     public const int MaxOperations = 128;
 
     internal const byte Kind = 7;
@@ -32,11 +32,11 @@ public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperation
     /// <inheritdoc/>
     public int ValueBytes => Math.Max(success.ValueBytes, failure.ValueBytes);
 
-    /// <summary>True if no branch can change anything. Then the transaction can be answered by <see cref="Reads.KvReader.Read(KvTransaction)"/>.</summary>
+    /// <summary>True if no branch can change anything. Such a transaction can be executed by <see cref="Reads.KvReader.Read(KvTransaction)"/>.</summary>
     public bool OnlyReads => success.OnlyReads && failure.OnlyReads;
 
     /// <summary>Checks that the transaction is plain: it has at most <see cref="HardLimits.MaxPlainOperations"/> parts, and changes no key twice. The HTTP API
-    /// accepts only plain transactions, as did the rules before version 4.</summary>
+    /// and rules versions before 4 accept only plain transactions.</summary>
     /// <returns>The error, or null.</returns>
     public string? Check() => TransactionPlan.Read(Encode(), out TransactionPlan plan) ?? plan.CheckPlain();
 

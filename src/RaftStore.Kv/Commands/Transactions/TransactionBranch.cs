@@ -9,7 +9,7 @@ internal sealed class TransactionBranch(TransactionPlan plan)
 {
     private const int MinPrefetched = 8;
 
-    /// <summary>The number of the first comparison that does not hold, counted from 0; -1 if all hold.</summary>
+    /// <summary>The zero-based index of the first failed comparison; -1 if all comparisons hold.</summary>
     internal int FailedCompare { get; private set; } = -1;
 
     /// <summary>The item that the failed comparison read; null if the key does not exist.</summary>
@@ -21,14 +21,14 @@ internal sealed class TransactionBranch(TransactionPlan plan)
     /// <summary>The commands to execute. A nested transaction comes with its chosen branch.</summary>
     internal (ReadOnlyMemory<byte> Command, TransactionBranch? Nested)[] Operations { get; private set; } = [];
 
-    /// <summary>Set by <see cref="Prefetch"/>: for each put, the index leaf of its key, by operation number. Null for a short branch.</summary>
+    /// <summary>The index leaf of each put's key, by operation number. Set by <see cref="Prefetch"/>; null for a short branch.</summary>
     internal IndexNode[]? LikelyLeaves { get; private set; }
 
-    /// <summary>Looks up the keys of all puts together. Only the writer's thread may call it.</summary>
+    /// <summary>Looks up the keys of all puts in one batch. Apply thread only.</summary>
     internal void Prefetch(VersionStore store) => LikelyLeaves = Operations.Length < MinPrefetched ? null
         : store.Index.FindLeaves(Array.ConvertAll(Operations, operation => PutCommand.KeyOf(operation.Command)));
 
-    /// <summary>Evaluates the comparisons as the caller enumerates. It yields between batches of a range's keys.</summary>
+    /// <summary>Evaluates the comparisons lazily, as the caller enumerates. A range comparison yields after each batch of keys.</summary>
     /// <param name="maxSeenBytes">The remaining byte budget for <see cref="Seen"/> here and in nested branches. Once the budget is negative, nothing more is
     /// copied, and the transaction must be refused.</param>
     internal IEnumerable Choose(VersionStore store, ChangeId asOf, StrongBox<long> maxSeenBytes)

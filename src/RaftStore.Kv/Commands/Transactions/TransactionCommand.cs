@@ -37,7 +37,7 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
 
     KvResult ICommand<TransactionCommand>.Apply(AppliedEntry entry)
     {
-        // No node proposes a non-plain transaction before rules version 4. But such an entry can be decoded, so it must not stop the store.
+        // No node proposes a non-plain transaction before rules version 4. Such an entry is still well-formed, so refuse it instead of stopping.
         if (entry.State.Rules < RulesVersion.V4 && _plan.CheckPlain() is not null)
         {
             return entry.Unchanged(KvStatus.RangeTooLarge);
@@ -47,7 +47,7 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
         return entry.Result;
     }
 
-    /// <summary>Decodes a transaction in a borrowed buffer, which the result must not refer to.</summary>
+    /// <summary>Decodes a transaction in a temporary buffer. The result must not refer to that buffer.</summary>
     private static T Inspect<T>(ReadOnlySpan<byte> bytes, Func<string?, TransactionPlan, T> inspect)
     {
         // Long buffers are not rented, because the shared pool would keep one for each thread and core.

@@ -12,13 +12,13 @@ namespace RaftStore.Kv.Commands.Transactions;
 /// <param name="asOf">The state before the transaction.</param>
 /// <param name="limits">The active limits.</param>
 /// <param name="readable">The revisions that can be read.</param>
-/// <param name="state">The state that the transaction changes; null for a transaction that only reads, outside the log.</param>
+/// <param name="state">The state that the transaction changes; null for a read-only transaction that bypasses the log.</param>
 internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimits limits, RevisionLimits readable, KvState? state = null)
 {
-    /// <summary>One entry may write this many bytes, or a sixteenth of the quota. The replaced versions stay in memory until the entry ends.</summary>
+    /// <summary>An entry may write this many bytes, or 1/16 of the quota if that is more. Replaced versions stay in memory until the entry ends.</summary>
     private const long MaxPutBytes = 32 << 20;
 
-    /// <summary>A deferred read takes at most this many more bytes in a result than in the command.</summary>
+    /// <summary>Maximum bytes that a deferred read takes in a result, in addition to its size in the command.</summary>
     private const int DeferredBytes = 64;
 
     private static readonly Comparer<byte[]> KeyOrder = Comparer<byte[]>.Create((left, right) => left.AsSpan().SequenceCompareTo(right));
@@ -53,7 +53,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
 
     private bool CountsKeys => _measuresRanges || limits.MaxRangeKeys != KvLimits.None;
 
-    /// <summary>Chooses the branch and checks it against the limits as the caller enumerates. Each yield is a chance to pause.</summary>
+    /// <summary>Chooses the branch and checks it against the limits. The work is done lazily, so the caller can pause at each yield.</summary>
     /// <param name="chosen">A new branch object for the plan, which this method fills in.</param>
     internal IEnumerable Check(TransactionPlan plan, TransactionBranch chosen)
     {
@@ -78,12 +78,12 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     private long CountCompared(TransactionPlan plan) => plan.Compares.Sum(compare => compare.Range is { } range ? store.Count(range, asOf) : 0)
         + plan.Success.Concat(plan.Failure).Sum(operation => operation.Nested is { } nested ? CountCompared(nested) : 0);
 
-    /// <summary>True if a put keeps the key's value or lease, or names a single-key lease, which ends when its key changes.</summary>
+    /// <summary>True if a put keeps the key's value or lease, or names a single-key lease. Such a lease ends when its key changes.</summary>
     private bool NeedsOldVersion(in PutCommand put) => put.KeepsValue || put.Lease.Kind == PutLeaseKind.Kept
         || (put.Lease.Kind == PutLeaseKind.Existing && state!.Leases.Find(put.Lease.Number) is { IsSingleKey: true });
 
-    /// <summary>True if an operation changes a key whose old version a later put needs. Puts are checked against the state before the transaction.</summary>
-    /// <param name="needed">The keys whose old version a put after this branch needs. The method adds the keys that this branch's puts need.</param>
+    /// <summary>True if an operation changes a key, and a later put depends on that key's old version. Puts are checked against the initial state.</summary>
+    /// <param name="needed">The keys that puts after this branch depend on. The method adds the keys that this branch's puts depend on.</param>
     private bool ChangesNeededKey(TransactionBranch branch, SortedSet<byte[]> needed)
     {
         foreach ((ReadOnlyMemory<byte> command, TransactionBranch? nested) in Enumerable.Reverse(branch.Operations))
@@ -187,7 +187,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
             return status;
         }
 
-        // Several puts may share a lease, whose key limit must allow all of them.
+        // Several puts may share a lease, so check their total against the lease's key limit.
         long id = put.Lease.Number;
         _leased.Add(id);
         return changed.Leases.Find(id)!.KeySet.Count + _leased.Count(other => other == id) > KvLease.MaxKeys ? KvStatus.LeaseFull : KvStatus.Done;
@@ -213,7 +213,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
         _rangeKeys += query.IsSimple ? Math.Min(limit, count) : count;
         if (_measuresRanges)
         {
-            // Keys that the transaction changed make room for other keys within the limit. Rules version 1 ignores that, and also counts unrequested values.
+            // Skip keys that the transaction changed, since other keys may take their place. Rules version 1 counts them, and even unrequested values.
             bool isV1 = state!.Rules < RulesVersion.V2;
             RangeSet? changed = !isV1 && query.Revision == 0 ? new([.. _deletes, .. seen.Select(put => KeyRange.Only(put.Key))]) : null;
             _resultBytes += seen.Sum(put => put.ResultBytes)

@@ -6,7 +6,7 @@ namespace RaftStore.Server.Api.Etcd;
 /// <summary>gzip for gRPC requests. It limits the decompressed size of a message, because the memory budget counts only the compressed bytes.</summary>
 internal sealed class BoundedGzip(KvService store) : ICompressionProvider
 {
-    /// <summary>How many bytes etcd allows a gRPC message to exceed its request size limit.</summary>
+    /// <summary>etcd allows a gRPC message to exceed the request size limit by this many bytes.</summary>
     private const int OverheadBytes = 512 << 10;
 
     /// <summary>etcd's request size limit, in bytes.</summary>

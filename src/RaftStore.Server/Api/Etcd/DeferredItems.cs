@@ -21,8 +21,8 @@ internal sealed class DeferredItems : List<KeyValue>
     /// <summary>The encoded length of the longest item, in bytes.</summary>
     public int LongestBytes { get; private set; }
 
-    /// <summary>Reads a short range at once. A long range is only measured and deferred, so its reader must stay open until the request ends.</summary>
-    /// <returns>The items, and whether the query's limit left out some.</returns>
+    /// <summary>Reads a short range immediately. A long range is only measured now, so its reader must stay open until the request ends.</summary>
+    /// <returns>The items, and whether the query's limit excluded any items.</returns>
     public static async ValueTask<(List<KeyValue> Items, bool More)> ReadAsync(EtcdCall call, RangeCursor cursor, MemoryLimiter responses)
     {
         if (call.Http is { } http && cursor.MeasureSorting() is > MessageMemoryLimiter.FreeBytes and long sortingBytes
@@ -47,7 +47,7 @@ internal sealed class DeferredItems : List<KeyValue>
         _ => [],
     };
 
-    /// <summary>The length of a number in protobuf, in bytes.</summary>
+    /// <summary>The length of a number as a protobuf varint, in bytes.</summary>
     public static int LengthOf(long number) => (BitOperations.Log2(unchecked((ulong)number) | 1) / 7) + 1;
 
     /// <summary>Writes a protobuf field's tag, followed by the field's numeric value or its length.</summary>
@@ -67,11 +67,11 @@ internal sealed class DeferredItems : List<KeyValue>
         return target[length..];
     }
 
-    /// <summary>Copies the items while they are enumerated.</summary>
+    /// <summary>Enumerates the items, copying each one out of the store.</summary>
     public IEnumerable<KeyValue> Items() => _cursor.Items().Select(item => item.ToMessage());
 
-    /// <summary>Encodes the next items, about <see cref="ResponseMemory.ChunkBytes"/>, as a repeated field.</summary>
-    /// <returns>True after the last item.</returns>
+    /// <summary>Encodes the next chunk of items as a repeated field. A chunk has about <see cref="ResponseMemory.ChunkBytes"/> bytes.</summary>
+    /// <returns>True if the last item has been written.</returns>
     public bool WriteChunk(IBufferWriter<byte> target, int field)
     {
         int written = 0;

@@ -27,7 +27,7 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Passwo
     public Task<HeaderResponse> DisableAsync(EtcdCall call, EmptyRequest request) =>
         ChangeAsync(call, rules => new AuthChange(rules.Revision, IsEnabled: false));
 
-    /// <summary>Gives a user a token for their password.</summary>
+    /// <summary>Checks a user's password and issues a token.</summary>
     public async Task<AuthenticateResponse> AuthenticateAsync(EtcdCall call, AuthenticateRequest request)
     {
         // Check the length again: the request may have arrived compressed, and stays in memory while it waits for hashing.
@@ -63,7 +63,7 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Passwo
         return refused is null ? new HeaderResponse { Header = node.Header() } : throw EtcdErrors.Of(refused);
     }
 
-    /// <summary>Shows a user's roles. Users may read their own.</summary>
+    /// <summary>Returns a user's roles. Users may always read their own roles.</summary>
     public async Task<AuthRolesResponse> GetUserAsync(EtcdCall call, AuthNameRequest request)
     {
         AuthView rules = await ReadAsync(call, request.Name == call.Service.Caller.Name ? RequiredPermission.Authenticated : RequiredPermission.Auth);
@@ -82,7 +82,7 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Passwo
         rules.IsEnabled && request.Name == AuthRole.Root ? throw EtcdErrors.InvalidAuthManagement()
         : Change(rules) with { Removals = [FindUser(rules, request.Name)] });
 
-    /// <summary>Gives a user a role.</summary>
+    /// <summary>Grants a role to a user.</summary>
     public Task<HeaderResponse> GrantRoleAsync(EtcdCall call, UserGrantRoleRequest request) => ChangeAsync(call, rules =>
     {
         AuthAccount user = FindUser(rules, request.User);
@@ -112,7 +112,7 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Passwo
             ? Change(rules) with { Puts = [new AuthRole(name, [], AdminPermissions.None)] } : throw EtcdErrors.Precondition("role name already exists"));
     }
 
-    /// <summary>Shows what a role may do. Users may read their own roles.</summary>
+    /// <summary>Returns a role's permissions. Users may always read the roles that they have.</summary>
     public async Task<AuthRoleGetResponse> GetRoleAsync(EtcdCall call, AuthRoleRequest request)
     {
         AuthView rules = await ReadAsync(call, RequiredPermission.Authenticated);

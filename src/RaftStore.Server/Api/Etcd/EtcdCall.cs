@@ -1,13 +1,13 @@
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>The context of one call of etcd's API, through gRPC or JSON.</summary>
+/// <summary>The context of one call to etcd's API, over gRPC or JSON.</summary>
 /// <param name="Service">The caller, and the permission that the method requires.</param>
 /// <param name="Cancelled">Cancelled when the client disconnects.</param>
 internal readonly record struct EtcdCall(ServiceCall Service, CancellationToken Cancelled)
 {
-    /// <summary>The context for calls to the services, with etcd's rules for passwords and for waiting.</summary>
+    /// <summary>The context for calls to the services. As in etcd, streams survive a password change, and calls wait for a leader.</summary>
     public ServiceCall Service { get; init; } = Service with { Caller = Service.Caller with { SurvivesPasswordChange = true }, WaitsForLeader = true };
 
-    /// <summary>The HTTP request. Only if it is set may the response have <see cref="DeferredItems"/>. Null for the server's internal calls.</summary>
+    /// <summary>The HTTP request; null for the server's internal calls. If it is null, the response must not contain <see cref="DeferredItems"/>.</summary>
     public HttpContext? Http { get; init; }
 }

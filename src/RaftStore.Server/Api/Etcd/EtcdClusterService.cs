@@ -20,7 +20,7 @@ internal sealed class EtcdClusterService(NodeService node, KvService store, Memb
         return ToResponse(node.Members!);
     }
 
-    /// <summary>Adds a member, which need not be running yet. The member is known by its address until it starts and reports its name.</summary>
+    /// <summary>Adds a member, which need not be running yet. The member is identified by its address until it starts and reports its name.</summary>
     public async Task<MemberAddResponse> AddAsync(EtcdCall call, MemberAddRequest request)
     {
         string peer = ToAddress(request.PeerUrls);
@@ -29,7 +29,7 @@ internal sealed class EtcdClusterService(NodeService node, KvService store, Memb
             throw EtcdErrors.Precondition("Peer URLs already exists");
         }
 
-        // Tools for etcd rely on the limit of one learner to add one member at a time.
+        // Allow only one learner: etcd tools rely on this limit to add members one at a time.
         if (request.IsLearner && ToMessages(node.Members).Any(member => member.IsLearner))
         {
             throw EtcdErrors.Precondition("too many learner members in cluster");

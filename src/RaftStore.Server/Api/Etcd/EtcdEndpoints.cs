@@ -7,12 +7,12 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>The methods of etcd's v3 API. They have no rules of their own: they translate requests for the services.</summary>
+/// <summary>The methods of etcd's v3 API. The methods contain no business logic; they only translate requests into service calls.</summary>
 internal sealed class EtcdEndpoints(
     EtcdMethodMapper etcd, EtcdKvService keys, EtcdTxnService transactions, EtcdWatchService watches, EtcdLockService locks, EtcdElectionService elections,
     EtcdLeaseService leases, EtcdClusterService members, EtcdMaintenanceService maintenance, EtcdSnapshotService snapshots, EtcdAuthService auth)
 {
-    /// <summary>The bytes that a gRPC message may need besides a value, for a key and the other fields.</summary>
+    /// <summary>The extra bytes that a gRPC message needs for the key and other fields, in addition to the value.</summary>
     private const int MessageOverheadBytes = 2 * HardLimits.MaxKeyBytes;
 
     /// <summary>Registers gRPC and the classes that implement etcd's services.</summary>

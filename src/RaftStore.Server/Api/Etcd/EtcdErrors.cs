@@ -2,7 +2,7 @@ using Grpc.Core;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>Errors with etcd's codes and messages. Clients compare the messages.</summary>
+/// <summary>Errors with etcd's codes and messages. The messages must match exactly, because clients compare them.</summary>
 internal static class EtcdErrors
 {
     public static RpcException EmptyKey() => Invalid("key is not provided");
@@ -29,7 +29,7 @@ internal static class EtcdErrors
 
     public static RpcException NoLeader() => Of(StatusCode.Unavailable, "no leader");
 
-    /// <summary>etcd's Go client abandons a watch after <see cref="NoLeader"/>, but resumes the watch on another member after this error.</summary>
+    /// <summary>The error for a stalled watch. etcd's Go client then resumes the watch on another member; after <see cref="NoLeader"/> it gives up.</summary>
     public static RpcException Stalled() => Of(StatusCode.Unavailable, "this member does not keep up with the cluster; use another one");
 
     public static RpcException IsLearner() => Of(StatusCode.Unavailable, "rpc not supported for learner");

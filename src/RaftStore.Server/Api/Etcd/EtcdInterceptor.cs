@@ -3,10 +3,10 @@ using RaftStore.Kv;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>The checks that etcd has in its gRPC interceptors: for learners, and for clients that require a leader. It also ends streams at shutdown.</summary>
+/// <summary>Performs the same checks as etcd's gRPC interceptors, for learners and for clients that require a leader. Also ends streams at shutdown.</summary>
 internal sealed class EtcdInterceptor(NodeService node, ServerSettings settings)
 {
-    /// <summary>Clients set this metadata to <c>true</c> to get an error while there is no leader.</summary>
+    /// <summary>Clients set this metadata key to <c>true</c> so that their calls fail while there is no leader.</summary>
     private const string LeaderHeader = "hasleader";
 
     /// <summary>A stream ends after this many election timeouts without a leader.</summary>

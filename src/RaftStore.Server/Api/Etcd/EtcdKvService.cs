@@ -41,7 +41,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store)
         }
     }
 
-    /// <summary>Reads a range in many messages, all at one revision, as etcd 3.7 does.</summary>
+    /// <summary>Streams a range as several messages, all at the same revision, as etcd 3.7 does.</summary>
     public async Task RangeStreamAsync(EtcdCall call, RangeRequest request, IServerStreamWriter<RangeStreamResponse> responses)
     {
         RangeQuery query = EtcdMessages.ToQuery(request);

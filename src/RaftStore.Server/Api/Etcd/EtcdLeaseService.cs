@@ -10,10 +10,10 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
 {
     private const long MaxTtl = KvLease.MaxTtlMs / 1000;
 
-    /// <summary>The most renewals in flight on one stream.</summary>
+    /// <summary>The maximum number of renewals in flight on one stream.</summary>
     private const int MaxRenewals = 1000;
 
-    /// <summary>The shortest time to live: one and a half election timeouts, so that an election does not end a lease.</summary>
+    /// <summary>The minimum TTL. It is 1.5 election timeouts, so that a lease does not expire during an election.</summary>
     private long MinTtl => ((settings.MinElectionTimeoutMs * 3 / 2) + 999) / 1000;
 
     /// <summary>Grants a lease.</summary>
@@ -31,7 +31,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
             : new LeaseGrantResponse { Header = node.HeaderAt(outcome.Result.Revision), Id = outcome.Result.Lease!.Value.Id, Ttl = ttl };
     }
 
-    /// <summary>Ends a lease and deletes its keys.</summary>
+    /// <summary>Revokes a lease and deletes its keys.</summary>
     public async Task<LeaseRevokeResponse> RevokeAsync(EtcdCall call, LeaseRevokeRequest request)
     {
         ChangeOutcome outcome = await store.WriteAsync(call.Service, new RevokeLeaseCommand(request.Id));
@@ -126,7 +126,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
         ResponseHeader header = node.Header();
         ChangeOutcome outcome = await leases.RenewAsync(call.Service, id);
 
-        // An error would end the stream, and with it the renewals of the client's other leases.
+        // A missing or forbidden lease gets a TTL of 0. An error would end the stream and stop the renewals of the client's other leases.
         return outcome.Problem is { } refused && refused.Type != ProblemType.LeaseNotFound && refused.Type != ProblemType.Forbidden
             ? throw EtcdErrors.Of(refused)
             : new LeaseKeepAliveResponse { Header = header, Id = id, Ttl = (outcome.Result.Lease?.TtlMs ?? 0) / 1000 };

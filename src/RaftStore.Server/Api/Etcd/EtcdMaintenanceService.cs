@@ -91,11 +91,11 @@ internal sealed class EtcdMaintenanceService(NodeService node, KvService store, 
     /// <summary>Does nothing: the store needs no defragmentation.</summary>
     public Task<HeaderResponse> DefragmentAsync(EtcdCall call, EmptyRequest request) => Task.FromResult(new HeaderResponse { Header = node.Header() });
 
-    /// <summary>A hash of this node's data as it is now.</summary>
+    /// <summary>Returns a hash of this node's current data.</summary>
     public async Task<HashResponse> HashAsync(EtcdCall call, EmptyRequest request)
         => await HashKvAsync(call, new HashKvRequest()) with { CompactRevision = 0, HashRevision = 0 };
 
-    /// <summary>A hash of the keys at a revision. It is the same on all members.</summary>
+    /// <summary>Returns a hash of the keys at a revision. The hash is the same on all members.</summary>
     public async Task<HashResponse> HashKvAsync(EtcdCall call, HashKvRequest request)
     {
         long? revision = request.Revision <= 0 ? null : request.Revision;
@@ -156,7 +156,7 @@ internal sealed class EtcdMaintenanceService(NodeService node, KvService store, 
         return read.Problem is { } refused ? throw EtcdErrors.Of(refused) : read.View!.Limits.IsReadOnly;
     }
 
-    /// <summary>Anybody may read the store's size. With authentication enabled, the size is rounded up to whole MiB to hide the lengths of values.</summary>
+    /// <summary>The store's size, which anybody may read. With authentication enabled, it is rounded up to whole MiB to hide the lengths of values.</summary>
     private long PublicSize() => node.View is not { } view ? 0
         : view.Table<AuthView>().IsEnabled ? ((view.UsedBytes >> 20) + 1) << 20 : view.UsedBytes;
 }

@@ -32,8 +32,8 @@ internal static class EtcdMessages
     /// <summary>The message for an item; null if there is no item.</summary>
     public static KeyValue? ToMessage(this KvItem? item) => item?.ToMessage();
 
-    /// <summary>The keys that a key and a range end stand for.</summary>
-    /// <param name="end">Empty for one key; a zero byte for every key from <paramref name="key"/> on.</param>
+    /// <summary>Converts etcd's key and range end into a key range.</summary>
+    /// <param name="end">Empty for one key; a zero byte for all keys at or after <paramref name="key"/>.</param>
     public static KeyRange ToRange(ReadOnlyMemory<byte> key, ReadOnlyMemory<byte> end)
     {
         if (key.IsEmpty)

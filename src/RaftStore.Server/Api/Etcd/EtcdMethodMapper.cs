@@ -18,8 +18,8 @@ internal sealed class EtcdMethodMapper(EtcdInterceptor interceptor, JsonGateway 
     private readonly List<EtcdMethod> _methods = [];
 
     /// <summary>Adds a method with one request and one response.</summary>
-    /// <param name="jsonPaths">The method's paths in the JSON gateway, after the version.</param>
-    /// <remarks>It is mapped as a stream of one message, which is the same on the wire but lets the handler wait until the client has read it.</remarks>
+    /// <param name="jsonPaths">The method's paths in the JSON gateway, without the version prefix.</param>
+    /// <remarks>Mapped as a one-message stream, which has the same wire format but lets the handler wait until the client has read the response.</remarks>
     public EtcdMethod Unary<TRequest, TResponse>(
         Method<TRequest, TResponse> method, RequiredPermission permission, Func<EtcdCall, TRequest, Task<TResponse>> handler, params string[] jsonPaths)
         where TRequest : class, new()

@@ -7,7 +7,7 @@ namespace RaftStore.Server.Api.Etcd;
 /// <summary>Transactions: etcd's method <c>Txn</c>.</summary>
 internal sealed class EtcdTxnService(NodeService node, KvService store)
 {
-    /// <summary>How much longer a comparison or an operation may be in a command than in the request, in bytes.</summary>
+    /// <summary>How many bytes a comparison or an operation may grow when the request is encoded as a command.</summary>
     private const int PartOverheadBytes = 64;
 
     /// <summary>Executes a transaction.</summary>
@@ -116,7 +116,7 @@ internal sealed class EtcdTxnService(NodeService node, KvService store)
                 { RequestRange: not null }
                     => new ResponseOp { ResponseRange = new() { Header = header, Kvs = ItemsOf(part), Count = part.Deleted, More = part.Version != 0 } },
 
-                // Plain puts share a response, which the serializer then measures only once.
+                // Puts without a previous value share one response object, so the serializer measures that object only once.
                 { RequestPut: not null } when part.Previous is null && responses is [.., { ResponsePut: { PrevKv: null } put } same] && put.Header == header
                     => same,
                 { RequestPut: not null } => new ResponseOp { ResponsePut = new PutResponse { Header = header, PrevKv = part.Previous.ToMessage() } },

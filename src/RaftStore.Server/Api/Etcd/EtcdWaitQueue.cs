@@ -12,7 +12,7 @@ namespace RaftStore.Server.Api.Etcd;
 /// create the same keys themselves, so both kinds of waiters share one queue.</summary>
 internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchService watches, EtcdKvService keys, EtcdTxnService transactions)
 {
-    /// <summary>The time to live of the lease that is granted to a caller who passes no lease.</summary>
+    /// <summary>The TTL of the lease that the server grants if the caller passes no lease.</summary>
     private const long LeaseTtlMs = 60_000;
 
     /// <summary>How many times to retry leaving a queue. By the last retry the lease has expired, unless its owner still renews it.</summary>
@@ -23,8 +23,8 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
     /// <summary>The keys of a queue.</summary>
     public static KeyRange Under(ReadOnlyMemory<byte> name) => KeyRange.Prefix((byte[])[.. name.Span, (byte)'/']);
 
-    /// <summary>Calls with the same name and lease share a queue key, which only the first call may write. So the calls coordinate through an idempotency key:
-    /// the store applies either <see cref="TryLeaveAsync"/> or <see cref="PinAsync"/>, whichever comes first.</summary>
+    /// <summary>Calls with the same name and lease share a queue key, and only the first call may write that key. The calls coordinate through an idempotency
+    /// key, so the store applies only the first of <see cref="TryLeaveAsync"/> and <see cref="PinAsync"/>.</summary>
     private static ServiceCall Idempotent(EtcdCall call, KeyValue own) => call.Service with
     {
         Caller = Caller.Cluster,
@@ -33,7 +33,7 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
 
     /// <summary>Joins a queue, and waits until the caller is first.</summary>
     /// <param name="value">The value to store in the caller's key; null to keep the value of an existing key.</param>
-    /// <returns>The caller's key, and the header of the transaction that joined.</returns>
+    /// <returns>The caller's key, and the response header of the transaction that joined the queue.</returns>
     public async Task<(KeyValue Own, ResponseHeader Entered)> EnterAsync(EtcdCall call, ReadOnlyMemory<byte> name, long lease, ReadOnlyMemory<byte>? value)
     {
         if (lease == 0)
@@ -66,14 +66,14 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
                     return (own, entered.Header!);
                 }
 
-                // Pin the key: the call that created the key may fail at any moment, and must not delete it after this call has acquired the lock.
+                // Pin the key. Otherwise the call that created the key could fail later, and delete the key while this call holds the lock.
                 bool hasAnotherLeft = await PinAsync(call, own);
                 if (isOldest && await WaitForTurnAsync(call, Under(name), own))
                 {
                     return (own, entered.Header!);
                 }
 
-                // If another call's failure has deleted the key, this call joins the queue again.
+                // If another call failed and deleted the key, this call joins the queue again.
                 if (!hasAnotherLeft)
                 {
                     throw EtcdErrors.Unknown("mutex: session is expired");
@@ -81,8 +81,8 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
             }
             catch (Exception e) when (e is OperationCanceledException or RpcException or AccessDeniedException)
             {
-                // The caller has disconnected or gets an error, so its key must not block later waiters.
-                // The key is deleted even if the caller has lost the permission for it.
+                // The call was cancelled or has failed, so its key must not block later waiters. The key is deleted even if the caller no longer has permission
+                // to write it.
                 Func<Task<bool>> leave = () => TryLeaveAsync(Idempotent(call, own), Under(name), own, isCreator: entered.Succeeded);
                 _ = await leave() ? Task.CompletedTask : Task.Run(() => RetryLeaveAsync(leave), CancellationToken.None);
                 throw node.Stopping.IsCancellationRequested ? EtcdErrors.Stopped() : e;
@@ -145,8 +145,8 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
         (await store.WriteAsync(Idempotent(call, own), new KvTransaction([], new KvOperations(), new KvOperations()))).Problem is { } refused
         && (refused.Type == ProblemType.KeyReused ? true : throw EtcdErrors.Of(refused));
 
-    /// <summary>Deletes a failed call's key, unless it is pinned.</summary>
-    /// <param name="isCreator">False if an earlier call created the key. That call may hold the lock, so the key stays if it is the oldest.</param>
+    /// <summary>Deletes a failed call's key, unless the key is pinned.</summary>
+    /// <param name="isCreator">False if an earlier call created the key. The earlier call may hold the lock, so the oldest key is then not deleted.</param>
     /// <returns>False if the cluster did not respond.</returns>
     private async Task<bool> TryLeaveAsync(ServiceCall once, KeyRange queue, KeyValue own, bool isCreator)
     {
@@ -177,7 +177,7 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
         return done.Succeeded ? new HeaderResponse { Header = done.Header } : null;
     }
 
-    /// <summary>In etcd 3.5.30, the lock and election services are clients of the store, and pass on its errors without the status code.</summary>
+    /// <summary>Runs a transaction. As in etcd 3.5.30, the lock and election services return the store's errors without their status codes.</summary>
     private async Task<TxnResponse> TxnAsync(EtcdCall call, TxnRequest request)
     {
         try

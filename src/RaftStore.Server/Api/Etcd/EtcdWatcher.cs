@@ -8,13 +8,13 @@ namespace RaftStore.Server.Api.Etcd;
 /// <summary>One of the watches that share a <see cref="WatchSession"/>.</summary>
 internal sealed class EtcdWatcher : IDisposable
 {
-    /// <summary>A response with more bytes of keys and values than this is split into fragments, if the client allows fragments.</summary>
+    /// <summary>If the client allows fragments, a response is split when its keys and values exceed this many bytes.</summary>
     private const long MaxFragmentBytes = 1 << 20;
 
     /// <summary>If more revisions than this are waiting, the client is behind, and gets several revisions in one response.</summary>
     private const int MaxSeparate = 32;
 
-    /// <summary>The most revisions in one response, as in etcd.</summary>
+    /// <summary>The maximum number of revisions in one response, as in etcd.</summary>
     private const int MaxRevisions = 1000;
 
     /// <summary>The approximate size of an event in a message, without its keys and values, in bytes.</summary>
@@ -74,7 +74,7 @@ internal sealed class EtcdWatcher : IDisposable
         (long bytes, int revisions) = (0, 0);
         foreach (WatchMessage message in messages)
         {
-            // Many clients refuse a message above 4 MiB. Batching for a slow client must not produce a message of that size.
+            // Many clients reject messages larger than 4 MiB, so a batch for a slow client must stay below that size.
             bool isSeparate = message.Revision > _startRevision && (messages.Count <= MaxSeparate || bytes + message.Bytes > MaxFragmentBytes);
             if (events.Count > 0 && (isSeparate || revisions == MaxRevisions))
             {

@@ -84,7 +84,7 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
         return body.WrittenMemory;
     }
 
-    /// <summary>Writes a response as fast as the client reads: its other fields, and then its operations or its <see cref="DeferredItems"/>.</summary>
+    /// <summary>Writes a response only as fast as the client reads. The operations or <see cref="DeferredItems"/> come last, after all other fields.</summary>
     private static async Task WriteLongAsync<T>(PipeWriter body, T response)
     {
         if (response is TxnResponse { Responses: [_, ..] operations } transaction)

@@ -5,9 +5,8 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>Sends one gRPC message in chunks, as fast as the client reads. The gRPC library would buffer all of it in memory that the budget does not
-/// count.</summary>
-/// <remarks>Protobuf lets fields come in any order. So the serializer's output is sent first, followed by the message's <see cref="DeferredItems"/>.</remarks>
+/// <summary>Sends one gRPC message in chunks, as fast as the client reads. The gRPC library would buffer the whole message outside the memory budget.</summary>
+/// <remarks>Protobuf allows fields in any order. So the serializer's output is sent first, followed by the message's <see cref="DeferredItems"/>.</remarks>
 internal sealed class LongResponse
 {
     /// <summary>The size of gRPC's message prefix: a compression flag and the message's length.</summary>
@@ -24,7 +23,7 @@ internal sealed class LongResponse
     {
     }
 
-    /// <summary>Sends a response, and completes when the connection has taken all of it.</summary>
+    /// <summary>Sends a response. Completes when the whole response has been written to the connection.</summary>
     /// <exception cref="Kv.RevisionCompactedException">The revision was compacted before the client had read the whole message.</exception>
     public static async Task SendAsync<T>(HttpContext context, T response)
         where T : class, new()

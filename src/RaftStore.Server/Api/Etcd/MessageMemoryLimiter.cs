@@ -5,17 +5,17 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>Charges the <see cref="MemoryBudget"/> for calls whose clients may be slow: long requests that have not arrived yet, and long responses that
-/// nobody has read yet.</summary>
+/// <summary>Charges the <see cref="MemoryBudget"/> for the memory that slow clients can hold: long requests that are still arriving, and long responses that
+/// the client has not read yet.</summary>
 internal sealed class MessageMemoryLimiter(MemoryBudget budget)
 {
-    /// <summary>Shorter messages are not charged. The limit on concurrent calls bounds their total.</summary>
+    /// <summary>Messages shorter than this are not charged. The limit on concurrent calls bounds their total size.</summary>
     public const int FreeBytes = 4 << 10;
 
     /// <summary>gRPC clients accept only messages below 2 GiB.</summary>
     private const long MaxResponseBytes = int.MaxValue - (32 << 20);
 
-    /// <summary>As JSON, with base64 and field names, an item is up to this many times as long as in protobuf.</summary>
+    /// <summary>An item is up to this many times larger in JSON than in protobuf, because of base64 and field names.</summary>
     private const int JsonFactor = 2;
 
     private static readonly TimeSpan PublicTimeout = TimeSpan.FromSeconds(10);
@@ -25,17 +25,17 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
     /// <summary>Checks the length of a request that needs no authentication.</summary>
     public static ValueTask<Problem?> CheckPublicAsync(long bytes) => new(bytes > FreeBytes ? TooLongForPublic : null);
 
-    /// <summary>The memory for sending items in chunks, in bytes.</summary>
+    /// <summary>The memory needed to send items in chunks, in bytes.</summary>
     public static long BytesForChunks(int longestItemBytes) => (2L * longestItemBytes) + (4 * ResponseMemory.ChunkBytes);
 
     /// <summary>Charges a gRPC request to the budget while it arrives.</summary>
-    /// <param name="isPublic">True if the request may be unauthenticated. It must then be short and arrive soon, so that unauthenticated clients take no shared
-    /// memory.</param>
+    /// <param name="isPublic">True if the request may be unauthenticated. Such a request must be short and arrive quickly, so that unauthenticated clients use
+    /// no shared memory.</param>
     public void LimitRequest(HttpContext context, bool isPublic = false)
     {
         if (context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } server)
         {
-            // gRPC has a limit of its own, for each message.
+            // gRPC enforces its own size limit on each message.
             server.MaxRequestBodySize = null;
         }
 
@@ -148,7 +148,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
                     throw EtcdErrors.Of(TooLongForPublic);
                 }
 
-                // Charge the request, not its connection: one connection may carry the puts of a whole program.
+                // Charge the request, not its connection, because an application may send all its puts over one connection.
                 _permit?.Dispose();
                 _permit = memory.TryAcquire(this, bytes) ?? throw EtcdErrors.TooManyRequests();
             }

@@ -5,7 +5,7 @@ using RaftStore.Kv.Commands.Transactions;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>Which transactions etcd 3.5.30 refuses before it applies them. The state machine alone would accept more.</summary>
+/// <summary>Rejects the transactions that etcd 3.5.30 rejects before applying them. Our state machine is less strict.</summary>
 internal static class TxnRules
 {
     private static readonly Comparer<ReadOnlyMemory<byte>> KeyOrder =
@@ -28,7 +28,7 @@ internal static class TxnRules
         return total;
     }
 
-    /// <summary>A quick precheck. It is false for most branches: those with one plain operation, or with only reads and puts of different keys.</summary>
+    /// <summary>A quick precheck. Returns false if the branch has a single non-nested operation, or has only reads and puts of distinct keys.</summary>
     private static bool MayConflict(List<RequestOp> branch)
     {
         if (branch is [] or [{ RequestTxn: null }])
@@ -67,8 +67,8 @@ internal static class TxnRules
     private static int KindsOf(RequestOp operation) => (operation.RequestRange is null ? 0 : 1) + (operation.RequestPut is null ? 0 : 1)
         + (operation.RequestDeleteRange is null ? 0 : 1) + (operation.RequestTxn is null ? 0 : 1);
 
-    /// <summary>A branch may not put a key twice, or both put and delete a key. Like etcd, this check ignores an open-ended range delete, and a delete in a
-    /// nested transaction if the put is in an earlier nested transaction.</summary>
+    /// <summary>Checks that a branch does not put a key twice, or both put and delete a key. Like etcd, the check ignores open-ended range deletes. It also
+    /// allows a put in one nested transaction followed by a delete in a later nested transaction.</summary>
     /// <returns>The keys that the branch may put, and the ranges that it may delete.</returns>
     private static (SortedSet<ReadOnlyMemory<byte>> Puts, List<KeyRange> Deletes) CheckConflicts(List<RequestOp>? branch)
     {

@@ -20,18 +20,18 @@ internal sealed class WatchSession(
     /// <summary>The memory limit for past changes in one response, in bytes. A single revision may exceed the limit.</summary>
     private const long MaxHistoryBytes = 32 << 20;
 
-    /// <summary>How long a new watch waits until this node has caught up, in milliseconds.</summary>
+    /// <summary>How long a new watch waits for this node to catch up, in milliseconds.</summary>
     private const int ConfirmTimeoutMs = 2000;
 
     /// <summary>How many ids of compacted watches to remember for clients that never cancel them.</summary>
     private const int MaxCompacted = 10_000;
 
-    /// <summary>How long the stream of an unauthenticated client stays open. It cannot create watches.</summary>
+    /// <summary>How long the stream of an unauthenticated client stays open. Such a client cannot create watches.</summary>
     private static readonly TimeSpan UnauthenticatedLifetime = TimeSpan.FromSeconds(8);
 
     private static readonly TimeSpan LongTime = TimeSpan.FromHours(1);
 
-    /// <summary>After a progress request, the first delay before checking that all changes are sent. It doubles with each check.</summary>
+    /// <summary>After a progress request, the initial delay before checking whether all changes have been sent. The delay doubles with each check.</summary>
     private static readonly TimeSpan ProgressDelay = TimeSpan.FromMilliseconds(5);
 
     private static readonly TimeSpan MaxProgressDelay = TimeSpan.FromSeconds(1);
@@ -152,8 +152,8 @@ internal sealed class WatchSession(
         }
     }
 
-    /// <summary>A watch without a start revision begins after every acknowledged write. Without a quorum it begins at this node's revision, as in
-    /// etcd.</summary>
+    /// <summary>Opens a watch. With no start revision, the watch starts after all acknowledged writes. If there is no quorum, it starts at this node's
+    /// revision, as in etcd.</summary>
     private async Task<(WatchStream?, Problem?)> OpenAsync(WatchQuery query, long startRevision)
     {
         long after = startRevision - 1;
@@ -170,7 +170,7 @@ internal sealed class WatchSession(
         return await watches.WatchAsync(call.Service, query, after);
     }
 
-    /// <summary>Formats an error as Go does. jetcd logs in again when it sees that text for an invalid token.</summary>
+    /// <summary>Formats an error as Go's gRPC library does. jetcd relies on this format to detect an invalid token and log in again.</summary>
     private static string ReasonOf(RpcException error) => $"rpc error: code = {error.StatusCode} desc = {error.Status.Detail}";
 
     /// <summary>Assigns a watch its id, confirms it to the client, and starts sending its events.</summary>
@@ -285,7 +285,7 @@ internal sealed class WatchSession(
         }
     }
 
-    /// <summary>Tells the client a revision up to which every watch of the stream has sent everything.</summary>
+    /// <summary>Sends a progress notification. All watches of the stream have sent every change up to the notification's revision.</summary>
     private async Task SendProgressAsync()
     {
         // Back off, because a watch may begin at a revision far in the future.
@@ -340,7 +340,7 @@ internal sealed class WatchSession(
 
     /// <summary>Sends a response under the lock.</summary>
     /// <param name="watch">The watch that the response belongs to. If the watch has ended, nothing is sent.</param>
-    /// <param name="bytes">The memory that the response takes in the connection's buffer until the client has read it.</param>
+    /// <param name="bytes">The size of the response in the connection's buffer. This memory is held until the client has read the response.</param>
     private async Task SendAsync(WatchResponse response, EtcdWatcher? watch = null, long bytes = 0)
     {
         await _sendLock.WaitAsync(watch?.Ended ?? _end.Token);

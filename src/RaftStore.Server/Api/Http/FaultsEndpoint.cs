@@ -45,7 +45,7 @@ internal sealed class FaultsEndpoint(NodeService host, BodyReader bodies, Common
         return common.WriteJson(context.Response, FaultsJson.From(plan, faults.FramesDropped, faults.FramesDelayed));
     }
 
-    /// <summary>Replaces the ids of members by their names.</summary>
+    /// <summary>Replaces member ids with member names.</summary>
     private FaultChange ByName(FaultChange change) => change with { To = [.. change.To.Select(NameOf)], From = [.. change.From.Select(NameOf)] };
 
     private string NameOf(string peer) => host.Members?.Members is { } members && members.All(member => member.Name != peer)

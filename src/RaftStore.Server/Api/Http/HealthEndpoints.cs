@@ -7,7 +7,7 @@ namespace RaftStore.Server.Api.Http;
 /// ignored, because a failed probe causes a restart of the node.</summary>
 internal sealed class HealthEndpoints(NodeService node, CommonHeaders common, ServerSettings settings)
 {
-    /// <summary>Probes time out quickly, so a node that needs longer than this to confirm a read is not ready.</summary>
+    /// <summary>The node is not ready if it needs longer than this to confirm a read. The value is small because probes have short timeouts.</summary>
     private const int ConfirmTimeoutMs = 1000;
 
     /// <summary>A named health check.</summary>
@@ -82,7 +82,7 @@ internal sealed class HealthEndpoints(NodeService node, CommonHeaders common, Se
         {
             json.WriteString("health"u8, fault is null ? "true"u8 : "false"u8);
 
-            // etcd 3.4's own test of alarms compares the whole body.
+            // Omit the reason for an alarm, because etcd 3.4's alarm test compares the whole body.
             if (fault?.StartsWith("ALARM", StringComparison.Ordinal) != true)
             {
                 json.WriteString("reason"u8, fault ?? "");

@@ -8,9 +8,9 @@ using RaftStore.Server.Middleware;
 namespace RaftStore.Server.Api.Http;
 
 /// <summary>Limits on the shape of a request body.</summary>
-/// <param name="MaxItems">The most items of all lists together. This limit keeps a long body from becoming millions of objects.</param>
-/// <param name="Items">What error messages call the list items.</param>
-/// <param name="RepeatedField">The error type for a field that appears twice; null for an invalid request.</param>
+/// <param name="MaxItems">The maximum total number of items in all lists. This limit keeps a long body from allocating millions of objects.</param>
+/// <param name="Items">The word for the list items in error messages.</param>
+/// <param name="RepeatedField">The error type for a field that appears twice; null to report a generic invalid request.</param>
 internal sealed record JsonLimits(int MaxDepth = 4, int MaxItems = int.MaxValue, string Items = "list items", ProblemType? RepeatedField = null)
 {
     public static readonly JsonLimits Default = new();
@@ -54,8 +54,8 @@ internal static class JsonBody
     }
 
     /// <summary>Writes a whole response, with the common headers.</summary>
-    /// <param name="revision">The store's revision that the response refers to; null for this node's latest.</param>
-    /// <returns>Null, which is what a handler returns after it has responded.</returns>
+    /// <param name="revision">The store's revision that the response refers to; null for this node's latest revision.</param>
+    /// <returns>Always null, so that a handler can return the result directly.</returns>
     public static Problem? WriteJson<T>(this CommonHeaders common, HttpResponse response, T body, long? revision = null)
     {
         if (revision is { } known)
@@ -74,10 +74,10 @@ internal static class JsonBody
     /// <summary>Serializes a response body.</summary>
     public static byte[] Format<T>(T body) => JsonSerializer.SerializeToUtf8Bytes(body, TypeInfo<T>());
 
-    /// <summary>The error for a body that breaks a rule.</summary>
+    /// <summary>The error for a body that fails validation.</summary>
     public static Problem Invalid(string detail) => new(ProblemType.InvalidRequest, detail);
 
-    /// <summary>A client's text, cut to a length that fits into an error message.</summary>
+    /// <summary>Truncates text from a client so that it fits into an error message.</summary>
     public static string Truncate(string text) => text.Length <= 64 ? text : string.Concat(text.AsSpan(0, 64), "…");
 
     /// <summary>Decodes a key or value of a parsed body from base64, in place.</summary>
@@ -109,8 +109,8 @@ internal static class JsonBody
         return options;
     }
 
-    /// <summary>Compares a document with a record's generated metadata, before any object is created. The serializer's own strict mode is not enough: it
-    /// takes null for an absent field, has no limit on lists, and its errors name .NET types instead of the fields to use.</summary>
+    /// <summary>Validates a document against a record's generated metadata, before any object is created. The serializer's strict mode is not enough: it treats
+    /// null as an absent field, does not limit lists, and names .NET types in its errors instead of the valid fields.</summary>
     private ref struct ShapeCheck(ReadOnlySpan<byte> json, JsonLimits limits)
     {
         private Utf8JsonReader _reader = new(json, new JsonReaderOptions { MaxDepth = limits.MaxDepth });

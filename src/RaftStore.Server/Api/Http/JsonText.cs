@@ -4,11 +4,11 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Http;
 
-/// <summary>Writes JSON directly into a response, without objects, strings or copies in between.</summary>
+/// <summary>Writes JSON directly into a response, without intermediate objects, strings or copies.</summary>
 internal static class JsonText
 {
-    /// <summary>Bytes written at a time. A multiple of three, so that base64 pads only at the end. It is small, because this many bytes, escaped, stay in
-    /// memory while a slow client reads.</summary>
+    /// <summary>How many bytes are written at a time. The value is a multiple of three, so that base64 pads only the last slice. It is small, because one
+    /// escaped slice stays in memory while a slow client reads.</summary>
     private const int SliceBytes = 12 << 10;
 
     /// <summary>The maximum length of one byte after JSON escaping, as in <c>\u0000</c>.</summary>
@@ -16,8 +16,7 @@ internal static class JsonText
 
     private const int EscapeSliceBytes = BlockBytes / EscapeFactor;
 
-    /// <summary>How many bytes fit into one of Kestrel's 4,096-byte buffers along with the chunk's framing. A longer block would take a buffer of twice the
-    /// size.</summary>
+    /// <summary>How many bytes fit into a 4,096-byte Kestrel buffer, leaving space for chunk framing. A longer block needs an 8 KiB buffer.</summary>
     private const int BlockBytes = 4000;
 
     /// <summary>Escapes only what JSON requires: the response is never embedded in HTML.</summary>

@@ -8,7 +8,7 @@ namespace RaftStore.Server.Api.Http;
 /// <summary>Lists a range, page by page with a cursor, or in one stream. All pages of a list show the same revision.</summary>
 internal sealed class KvLists(KvService store, CommonHeaders common)
 {
-    /// <summary>The most bytes of keys and values on one page.</summary>
+    /// <summary>The maximum total size of the keys and values on one page, in bytes.</summary>
     private const long MaxPageBytes = 4L << 20;
 
     /// <summary>Handles <c>GET</c> and <c>HEAD</c> for a range.</summary>
@@ -123,7 +123,7 @@ internal sealed class KvLists(KvService store, CommonHeaders common)
         return null;
     }
 
-    /// <summary>Streams the whole range at one revision. If that revision is compacted before the client has read all items, the last line says so.</summary>
+    /// <summary>Streams the whole range at one revision. If the revision is compacted during the stream, the last line reports the error.</summary>
     private async ValueTask<Problem?> StreamAsync(HttpContext context, KvRequest request, RangeCursor items)
     {
         bool isHead = HttpMethods.IsHead(context.Request.Method);

@@ -73,7 +73,7 @@ internal enum KvParameters
     Bounds = Prefix | Start | End,
 }
 
-/// <summary>The parameters' names, and which request accepts which.</summary>
+/// <summary>The names of the parameters, and the parameters that each kind of request accepts.</summary>
 internal static class KvParameterNames
 {
     /// <summary>The parameters allowed when reading one key.</summary>

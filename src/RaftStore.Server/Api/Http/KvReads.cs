@@ -9,7 +9,7 @@ namespace RaftStore.Server.Api.Http;
 /// <summary>Reads one key.</summary>
 internal sealed class KvReads(KvService store, CommonHeaders common)
 {
-    /// <summary>How much of a value is written before it is flushed.</summary>
+    /// <summary>How many bytes of a value are written between flushes.</summary>
     private const int SliceBytes = 64 << 10;
 
     private const string StalenessHeader = "RaftStore-Staleness-Ms";
@@ -81,7 +81,7 @@ internal sealed class KvReads(KvService store, CommonHeaders common)
         return read.Problem;
     }
 
-    /// <summary>Looks up the key. A long value is left out.</summary>
+    /// <summary>Looks up the key. A long value is not copied into the item.</summary>
     /// <returns>The error to respond with, or null if <paramref name="item"/> was found.</returns>
     private static Problem? Find(KvRequest request, KvReader reader, EntityTag match, out KvItem item, out int valueBytes)
     {

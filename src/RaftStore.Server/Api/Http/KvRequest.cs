@@ -10,13 +10,13 @@ internal sealed class KvRequest(BodyBuffer body, Action<KvRequest>? returnToPool
     /// <summary>The maximum and default number of items on a page of a list.</summary>
     public const int MaxLimit = 1000;
 
-    /// <summary>A buffer size that fits most keys. It is small because thousands of requests, each with a buffer, may be waiting for their bodies.</summary>
+    /// <summary>A buffer size that fits most keys. The buffer is small because thousands of requests may be waiting for their bodies at once.</summary>
     private const int ShortKeyBytes = 256;
 
     private byte[] _key = new byte[ShortKeyBytes];
     private int _keyLength;
 
-    /// <summary>The request as the middleware passed it on.</summary>
+    /// <summary>The request as received from the middleware.</summary>
     public ApiRequest Received { get; set; } = null!;
 
     /// <summary>The caller and the permission that the request needs.</summary>
@@ -88,7 +88,7 @@ internal sealed class KvRequest(BodyBuffer body, Action<KvRequest>? returnToPool
     /// <summary>How recent a read must be, and which revision it reads.</summary>
     public ReadConstraints Constraints => new(Stale, MinRevision, MaxStalenessMs, Revision);
 
-    /// <summary>The value of a put, with space for the rest of the command in front.</summary>
+    /// <summary>The value of a put. The buffer has free space in front of the value for the rest of the command.</summary>
     public BodyBuffer Value => body;
 
     /// <summary>The range, for a request without a key.</summary>

@@ -8,9 +8,9 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Http;
 
-/// <summary>Where a list continues. To clients it is an opaque text.</summary>
+/// <summary>The position at which a list continues. Clients treat the cursor as an opaque string.</summary>
 /// <remarks>
-/// Little-endian, base64url over all of it:
+/// Numbers are little-endian, and the whole cursor is base64url-encoded:
 /// <code>
 ///  0  u8   version, 1
 ///  1  i64  revision of the list's first page
@@ -18,7 +18,7 @@ namespace RaftStore.Server.Api.Http;
 /// 17  the last key returned; a key over 4,096 bytes is cut to that length and followed by its XXH128, so that the cursor fits into a URL
 ///  n  u32  CRC-32C of everything before it
 /// </code>
-/// The checksum catches accidents only: a client that forges a cursor reads nothing that it could not read anyway.
+/// The checksum detects only accidental corruption. Forging a cursor does not give a client access to any more data.
 /// </remarks>
 internal readonly record struct ListCursor(long Revision, ulong QueryDigest, ReadOnlyMemory<byte> LastKey)
 {
@@ -60,7 +60,7 @@ internal readonly record struct ListCursor(long Revision, ulong QueryDigest, Rea
         return Base64Url.EncodeToString(bytes);
     }
 
-    /// <summary>Reads a cursor and checks that it belongs to the query with that digest.</summary>
+    /// <summary>Decodes a cursor and checks that it matches the query's digest.</summary>
     /// <returns>The error, or null if the cursor is valid.</returns>
     public static Problem? TryDecode(string text, ulong queryDigest, out ListCursor cursor)
     {

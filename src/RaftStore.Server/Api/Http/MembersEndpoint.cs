@@ -46,7 +46,7 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
             ?? Respond(context, await members.PromoteAsync(request.Call, id));
     }
 
-    /// <summary>Repairs a member. Returns 200 once it serves again, or 202 with the progress; the repair then continues in the background.</summary>
+    /// <summary>Repairs a member. Returns 200 once the member is serving again, or 202 with the progress if the repair is still running.</summary>
     public async ValueTask<Problem?> RepairAsync(HttpContext context, ApiRequest request)
     {
         if (QueryReader.ParseFlag(request.Target, "trust", out bool trustsState) is { } malformed)

@@ -25,7 +25,7 @@ internal static class MembersJson
         return problem ?? (hasValidInstance ? null : JsonBody.Invalid("'instance' must be 16 hexadecimal digits."));
     }
 
-    /// <summary>Checks a member's new addresses, of which at least one must be given.</summary>
+    /// <summary>Checks a member's new addresses. At least one address is required.</summary>
     /// <param name="normalizedPeer">The peer address in the form that the configuration stores.</param>
     /// <returns>The error, or null.</returns>
     public static Problem? ValidateAddresses(string? peer, string? client, out string? normalizedPeer)

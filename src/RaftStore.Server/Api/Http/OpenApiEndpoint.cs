@@ -95,7 +95,7 @@ internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders c
         return Encoding.UTF8.GetBytes(await document.SerializeAsJsonAsync(OpenApiSpecVersion.OpenApi3_1));
     }
 
-    /// <summary>Adds what has no JSON schema: parameters and raw bodies.</summary>
+    /// <summary>Adds the parameters and raw bodies, which have no JSON schema.</summary>
     private static Task CompleteOperationAsync(OpenApiOperation operation, OpenApiOperationTransformerContext context, CancellationToken cancellationToken)
     {
         IList<object> metadata = context.Description.ActionDescriptor.EndpointMetadata;
@@ -139,7 +139,7 @@ internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders c
         return Task.CompletedTask;
     }
 
-    /// <summary>Describes the endpoints to the generator, which cannot infer the bodies because handlers read and write them directly.</summary>
+    /// <summary>Describes the endpoints to the OpenAPI generator, which cannot infer body types because handlers read and write bodies directly.</summary>
     private sealed class DescriptionProvider(EndpointDataSource endpoints) : IApiDescriptionProvider
     {
         public int Order => 0;
@@ -204,7 +204,7 @@ internal sealed record OperationDescription(string Summary, string Parameters, T
 internal static class OperationDescriptionExtensions
 {
     /// <summary>Describes an operation without a request body.</summary>
-    /// <param name="mediaType">The media type of the response that has the schema of <typeparamref name="TResponse"/>.</param>
+    /// <param name="mediaType">The media type in which <typeparamref name="TResponse"/> is returned.</param>
     public static void Describe<TResponse>(
         this IEndpointConventionBuilder endpoint, string summary, string parameters = "", string mediaType = MediaTypes.Json, bool isRawByDefault = false) =>
         endpoint.WithMetadata(

@@ -3,8 +3,8 @@ using RaftStore.Kv;
 
 namespace RaftStore.Server.Api.Http;
 
-/// <summary>The cluster's settings as JSON. Bytes, counts and percentages are integers; times are strings such as "5s". A limit that is
-/// not set is 0, or "none" for a time. <c>quotaBytes</c> shows the quota in force.</summary>
+/// <summary>The cluster's settings as JSON. Bytes, counts and percentages are integers; durations are strings such as "5s". A limit that is not set is 0, or
+/// "none" for a duration. <c>quotaBytes</c> shows the effective quota.</summary>
 internal static class SettingsJson
 {
     public static readonly JsonLimits Limits = new(RepeatedField: ProblemType.InvalidSetting);

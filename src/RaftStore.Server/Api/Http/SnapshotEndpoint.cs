@@ -67,7 +67,7 @@ internal sealed class SnapshotEndpoint(NodeService host, BackupService backups, 
         PipeWriter writer = response.BodyWriter;
         using SnapshotEncoder encoder = new(host.Cluster, captured.Metadata, bytes => writer.Write(bytes));
 
-        // A cancelled response lacks the final HTTP chunk, so the client can tell that it was cut off.
+        // A cancelled response lacks the final HTTP chunk, so the client can detect that the file is truncated.
         using var cutOff = CancellationTokenSource.CreateLinkedTokenSource(context.RequestAborted, host.Stopping, captured.Dropped);
         foreach (long _ in captured.Reader.WriteSnapshotInSteps(encoder))
         {

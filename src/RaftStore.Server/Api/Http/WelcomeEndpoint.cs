@@ -2,7 +2,7 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Http;
 
-/// <summary><c>GET /</c>: tells people who open the address in a browser what this is and where to look.</summary>
+/// <summary><c>GET /</c>: a short welcome page for people who open the server's address in a browser.</summary>
 internal sealed class WelcomeEndpoint(CommonHeaders common, ServerSettings settings)
 {
     private readonly byte[] _text = Encoding.UTF8.GetBytes($"""

@@ -3,8 +3,8 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Server.Api.Etcd.Backups;
 
-/// <summary>Writes the pages of a file of bbolt, etcd's database, one after the other.</summary>
-/// <remarks>Numbers are little-endian. A page that is too short for its content continues in the next ones, which have no header.
+/// <summary>Writes the pages of a bbolt file (etcd's database format) sequentially.</summary>
+/// <remarks>Numbers are little-endian. Content that does not fit into one page continues in overflow pages, which have no header.
 /// <code>
 /// page  u64 number | u16 kind | u16 elements | u32 further pages | body
 /// meta  u32 magic | u32 version | u32 page size | u32 0 | u64 root page | u64 0 | u64 free list's page | u64 pages | u64 transaction | u64 FNV-1a
@@ -14,7 +14,7 @@ internal sealed class BoltPages(IBufferWriter<byte> target)
     /// <summary>The page type of a branch, which points to child pages.</summary>
     public const ushort Branch = 1;
 
-    /// <summary>The kind of a page with keys and values.</summary>
+    /// <summary>The page type of a leaf, which holds keys and values.</summary>
     public const ushort Leaf = 2;
 
     /// <summary>How many bytes fit into a page after its header.</summary>
@@ -30,7 +30,7 @@ internal sealed class BoltPages(IBufferWriter<byte> target)
 
     private int _startRevision;
 
-    /// <summary>How many pages are written.</summary>
+    /// <summary>The number of pages written so far.</summary>
     public long Count { get; private set; }
 
     /// <summary>Writes the start of the file: both meta pages, and an empty list of free pages.</summary>

@@ -2,9 +2,9 @@ using System.Buffers.Binary;
 
 namespace RaftStore.Server.Api.Etcd.Backups;
 
-/// <summary>Builds one level of a bucket's B+tree from keys in ascending order. It holds one page; a full one goes to the file, and its first key to the
-/// level above.</summary>
-/// <remarks>A page has 16 bytes for each element, and then their keys and values. An offset counts from its own element to the key.
+/// <summary>Builds one level of a bucket's B+tree from keys in ascending order. Only one page is kept in memory. A full page is written to the file,
+/// and its first key is added to the level above.</summary>
+/// <remarks>A page has a 16-byte header per element, followed by the keys and values. The offset is the distance from an element's header to its key.
 /// <code>
 /// leaf    u32 1 for a bucket, else 0 | u32 offset | u32 key's length | u32 value's length
 /// branch  u32 offset | u32 key's length | u64 child's page
@@ -48,7 +48,7 @@ internal sealed class BoltTree(BoltPages pages, BoltTree.Content content)
 
     private void Add(Element element)
     {
-        // bbolt crashes when it deletes below a branch with only one child. So a full branch page leaves its last child to the next branch page.
+        // bbolt crashes when it deletes a key under a branch that has only one child. So a full branch page moves its last child to the next page.
         int count = content == Content.Pages ? _elements.Count - 1 : _elements.Count;
         if (count > 0 && _bytes + element.Bytes > BoltPages.BodyBytes)
         {

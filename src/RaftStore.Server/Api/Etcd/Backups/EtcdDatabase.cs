@@ -5,17 +5,17 @@ using Row = (byte[] Key, byte[] Value);
 
 namespace RaftStore.Server.Api.Etcd.Backups;
 
-/// <summary>Writes the keys and leases of a state as etcd's database file, compacted at the state's revision (ADR 24).</summary>
+/// <summary>Writes the store's keys and leases as an etcd database file, compacted at the store's revision (ADR 24).</summary>
 internal static class EtcdDatabase
 {
-    /// <summary>Writes the file while it is enumerated, one key per step, so that the caller can wait for the receiver between steps.</summary>
-    /// <returns>For each step, the pages written so far.</returns>
+    /// <summary>Writes the file lazily, one key per enumeration step, so that the caller can wait for the receiver between steps.</summary>
+    /// <returns>For each step, the number of pages written so far.</returns>
     public static IEnumerable<long> WriteInSteps(KvReader reader, IBufferWriter<byte> target)
     {
         KvView view = reader.View;
         (string, IEnumerable<Row>)[] buckets = [("key", Keys(reader.ItemsByRevision())), ("lease", Leases(view)), ("meta", Compaction(view.Revision))];
 
-        // The file begins with its length, and we cannot go back in a stream. So a first pass only counts the pages.
+        // The file header contains the page count, and the stream cannot seek. So a first pass only counts the pages.
         ArrayBufferWriter<byte> discarded = new();
         BoltPages counted = new(discarded);
         foreach (long _ in Write(buckets, counted, pageCount: 0))

@@ -11,10 +11,10 @@ namespace RaftStore.Server.Api.Etcd.Backups;
 /// format.</summary>
 internal sealed class EtcdSnapshotService(NodeService node, BackupService backups, EtcdMaintenanceService maintenance)
 {
-    /// <summary>The most bytes in one response.</summary>
+    /// <summary>The maximum number of bytes in one response.</summary>
     private const int BlobBytes = 64 << 10;
 
-    /// <summary>Sends this node's state.</summary>
+    /// <summary>Streams a snapshot of this node's state.</summary>
     public async Task SnapshotAsync(EtcdCall call, EmptyRequest request, IServerStreamWriter<SnapshotResponse> responses)
     {
         if (await backups.SendAsync(call.Service, isStale: true, captured => SendAsync(captured, responses, call.Cancelled)) is { } refused)

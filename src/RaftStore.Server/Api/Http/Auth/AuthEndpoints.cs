@@ -11,7 +11,7 @@ internal sealed class AuthEndpoints(AuthService auth, BodyReader bodies, CommonH
 
     private static Problem NoRole(string name) => new(ProblemType.RoleNotFound, $"There is no role '{name}'.");
 
-    /// <summary>Reads the name in the path. Only a new name is validated, because etcd's API can create names with any characters.</summary>
+    /// <summary>Reads the name from the path. Only new names are validated, because names created through etcd's API may have any characters.</summary>
     private Problem? NameIn(ApiRequest request, out string name)
     {
         ReadOnlySpan<char> path = request.Target.Path;

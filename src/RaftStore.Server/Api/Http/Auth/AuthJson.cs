@@ -6,7 +6,7 @@ using RaftStore.Services.Accounts;
 
 namespace RaftStore.Server.Api.Http.Auth;
 
-/// <summary>Converts users, roles and tokens between the store's types and the API's. The API's types get no secrets.</summary>
+/// <summary>Converts users, roles and tokens between the store's types and the API's types. Secrets are never copied to the API's types.</summary>
 internal static class AuthJson
 {
     /// <summary>Ten years.</summary>

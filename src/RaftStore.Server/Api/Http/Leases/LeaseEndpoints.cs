@@ -32,7 +32,7 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
         return outcome.Problem ?? WriteGrant(context, outcome.Result);
     }
 
-    /// <summary>Handles <c>POST /v1/sessions</c>. A session is a lease whose time to live equals the retention time of idempotent results.</summary>
+    /// <summary>Handles <c>POST /v1/sessions</c>. A session is a lease whose TTL equals the time for which the results of idempotent writes are kept.</summary>
     public async ValueTask<Problem?> OpenSessionAsync(HttpContext context, ApiRequest request)
     {
         if (QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed)

@@ -19,7 +19,7 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
         (TransactionRequest body, Problem? invalid) = await bodies.ReadJsonAsync<TransactionRequest>(context, request, TransactionParser.Limits);
         KvTransaction transaction = null!;
 
-        // The response may be long. So before writing to the store, check that this client reads its responses.
+        // The response may be long, so check the slow-client limit before writing to the store.
         if ((invalid ?? TransactionParser.Parse(body, out transaction) ?? SlowClientLimiter.Check(context)) is { } refusedBefore)
         {
             return refusedBefore;
@@ -58,7 +58,7 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
             problem = Outcomes.Of(lost);
         }
 
-        // A plain refusal would tell the client that nothing was written.
+        // An ordinary error would wrongly tell the client that nothing was written.
         return problem is null || onlyReads ? problem : Outcomes.OfResult(outcome.Result.LimitTo(0));
     }
 }

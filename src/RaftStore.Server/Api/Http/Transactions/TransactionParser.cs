@@ -14,7 +14,7 @@ internal sealed class TransactionParser(bool isUtf8)
     private static readonly string[] Targets = ["version", "createRevision", "modRevision", "value", "lease", "exists"];
     private static readonly string[] Operators = ["=", "!=", "<", ">"];
 
-    /// <summary>Converts a request. Its keys and values are decoded in place, so this works only once.</summary>
+    /// <summary>Converts a request. Keys and values are decoded in place, so each request can be converted only once.</summary>
     /// <returns>The error, or null.</returns>
     public static Problem? Parse(TransactionRequest request, out KvTransaction transaction)
     {
@@ -126,7 +126,7 @@ internal sealed class TransactionParser(bool isUtf8)
         };
     }
 
-    /// <param name="subject">What selects the keys, for the error message.</param>
+    /// <param name="subject">The comparison or operation that selects the keys, as named in the error message.</param>
     private KeyRange ToRange(KeySelector keys, string subject) => (keys.Key, keys.Prefix, keys.Start, keys.End) switch
     {
         ({ } key, null, null, null) => KeyRange.Only(Decode(key, "key")),

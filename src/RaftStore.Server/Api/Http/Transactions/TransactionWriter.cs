@@ -6,14 +6,14 @@ using KvItem = RaftStore.Kv.KvItem;
 
 namespace RaftStore.Server.Api.Http.Transactions;
 
-/// <summary>Streams one <see cref="TransactionResponse"/>, whose items may not fit into memory together.</summary>
+/// <summary>Streams one <see cref="TransactionResponse"/>, which may be too large to fit into memory.</summary>
 /// <param name="writer">The response's body.</param>
 /// <param name="isUtf8">True to write keys and values as plain strings, if they are valid UTF-8.</param>
-/// <param name="reader">Reads the deferred parts of the result; null if it has none.</param>
+/// <param name="reader">Reads the deferred parts of the result; null if there are no such parts.</param>
 internal sealed class TransactionWriter(PipeWriter writer, bool isUtf8, KvReader? reader)
 {
     /// <summary>Writes the whole response.</summary>
-    /// <param name="explains">True to say which comparison did not hold.</param>
+    /// <param name="explains">True to report which comparison failed.</param>
     /// <returns>False if the client has disconnected.</returns>
     public async ValueTask<bool> WriteAsync(TransactionRequest request, KvResult result, bool explains)
     {

@@ -47,7 +47,7 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Body
                 await stream.ReadAsync(messages, progress, host.Stopping);
                 if (messages.Count == 0 && stream.ResumeAt == 0 && stream.IsStalled)
                 {
-                    // Another progress event would keep the client on a node that gets no changes.
+                    // End the stream. A progress event would keep the client connected to a node that receives no changes.
                     break;
                 }
             }

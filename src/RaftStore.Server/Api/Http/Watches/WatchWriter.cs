@@ -6,7 +6,7 @@ using RaftStore.Services.Watches;
 
 namespace RaftStore.Server.Api.Http.Watches;
 
-/// <summary>Writes a watch as server-sent events. JSON has no line breaks of its own, so each event's data is one line.</summary>
+/// <summary>Writes a watch as server-sent events. The JSON contains no line breaks, so each event's data is one line.</summary>
 /// <param name="writer">The response's body.</param>
 /// <param name="stream">The watch.</param>
 internal sealed class WatchWriter(PipeWriter writer, WatchStream stream)
@@ -20,10 +20,10 @@ internal sealed class WatchWriter(PipeWriter writer, WatchStream stream)
 
     private static readonly StreamPipeWriterOptions LeaveOpen = new(leaveOpen: true);
 
-    /// <summary>True if the server has had to wait for the client since the client was last up to date.</summary>
+    /// <summary>True from when the server first has to wait for the client until the client has caught up.</summary>
     private bool _isSlow;
 
-    /// <summary>Sends the messages that the watch has just read. Without messages, it sends a progress event or reports that the watch has ended.</summary>
+    /// <summary>Sends the messages that the watch has just read. If there are none, sends a progress event or reports that the watch has ended.</summary>
     /// <returns>False if the watch has ended, or the client has disconnected.</returns>
     public async ValueTask<bool> SendAsync(List<WatchMessage> messages, CancellationToken cancellationToken)
     {
@@ -63,7 +63,7 @@ internal sealed class WatchWriter(PipeWriter writer, WatchStream stream)
     }
 
     /// <summary>Reports that the next changes are no longer in history.</summary>
-    /// <param name="resumeAt">The first revision from which another watch can begin.</param>
+    /// <param name="resumeAt">The first revision at which a new watch can start.</param>
     private void WriteEnd(long resumeAt)
     {
         writer.Write(_isSlow ? "event: lagging\ndata: {\"resume\":"u8 : "event: compacted\ndata: {\"resume\":"u8);
