@@ -184,7 +184,7 @@ wait_until_healthy() {
 parse_node() {
   [[ -n ${1:-} ]] || die "$USAGE" "Which node? Give a number (1), a name (n1), or 'leader'."
   if [[ $1 == leader ]]; then
-    node=$(kvctl_there status -o json 2>/dev/null | grep -o '"leader": *"n[1-9]"' | grep -m 1 -o '[1-9]') || die 1 "No node says who leads; see: $self status"
+    node=$(kvctl_there status -o json 2>/dev/null | grep -o '"leader": *"n[1-9]"' | grep -m 1 -o '[1-9]') || die 1 "No node reports a leader; see: $self status"
     return 0
   fi
   node=${1#n}

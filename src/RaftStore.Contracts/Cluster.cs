@@ -26,7 +26,7 @@ public sealed record ClusterStatus(
 /// <param name="HasMemory">False while the member's memory is nearly full.</param>
 /// <param name="Snapshot">Present only while the leader sends the member a snapshot.</param>
 /// <param name="CaughtUp">Only for a learner: whether it could be promoted now.</param>
-/// <param name="PromotesItself">Only for a learner: whether the leader promotes it once it has caught up.</param>
+/// <param name="AutoPromote">Only for a learner: whether the leader promotes it once it has caught up.</param>
 /// <param name="Replaces">Only for a learner: the id of the member to remove when the learner is promoted, or null.</param>
 public sealed record ClusterMember(
     string Id,
@@ -43,7 +43,7 @@ public sealed record ClusterMember(
     bool? HasMemory = null,
     SnapshotTransfer? Snapshot = null,
     bool? CaughtUp = null,
-    bool? PromotesItself = null,
+    bool? AutoPromote = null,
     [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? Replaces = null);
 
 /// <summary>The progress of a snapshot that is sent to a member.</summary>

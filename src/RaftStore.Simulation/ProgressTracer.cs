@@ -31,7 +31,7 @@ internal sealed class ProgressTracer(World world, Workload workload)
         string progress = committed > _committed
             ? $"committed to entry {committed}, {committed - _committed} more" : $"nothing committed beyond entry {committed}";
         world.Trace.Print(
-            $"  ({progress}; clients: {counts.Applied - _counts.Applied} writes and {counts.Read - _counts.Read} reads answered, "
+            $"  ({progress}; clients: {counts.Applied - _counts.Applied} writes and {counts.Read - _counts.Read} reads served, "
             + $"{counts.NotApplied - _counts.NotApplied + counts.Refused - _counts.Refused} refused, "
             + $"{counts.Unknown - _counts.Unknown} with an unknown outcome)");
         (_committed, _counts) = (committed, counts);

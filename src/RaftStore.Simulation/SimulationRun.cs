@@ -149,7 +149,7 @@ internal sealed class SimulationRun : World
     protected override void OnJoined(SimulatedMachine machine) => _bootstrap?.Joined(machine);
 
     private static string Describe(SimulatedMachine machine) => machine.Replica is not { } replica
-        ? $"{machine.Name} ({machine.Id}) is {(machine.IsWiped ? "wiped" : machine.HasLeft ? "removed" : machine.IsOffForGood ? "dark" : "down")}"
+        ? $"{machine.Name} ({machine.Id}) is {(machine.IsWiped ? "wiped" : machine.HasLeft ? "removed" : machine.IsOffForGood ? "off permanently" : "down")}"
         : $"{machine.Id} {replica.Core.Role} of term {replica.Core.Term}, log up to {replica.Core.LastEntry}, durable {replica.Core.DurableIndex}, commit "
             + $"{replica.Core.CommitIndex}, applied {replica.View?.AppliedIndex}{(replica.Status.HasLogSpace ? "" : ", log full")}";
 

@@ -27,7 +27,7 @@ public static class TracePrinter
         output.WriteLine(string.Create(
             CultureInfo.InvariantCulture,
             $"clients: {counts.WritesApplied} writes applied, {counts.WritesNotApplied} not applied, {counts.WritesUnknown} with an unknown outcome; "
-                + $"{counts.ReadsCompleted} reads answered, {counts.ReadsRefused} refused"));
+                + $"{counts.ReadsCompleted} reads served, {counts.ReadsRefused} refused"));
         output.WriteLine(result.BrokenRule is null
             ? string.Create(CultureInfo.InvariantCulture, $"every rule held for {result.VirtualMs / 1000.0:F1} virtual seconds")
             : $"FAILED: {result.BrokenRule}");
@@ -48,7 +48,7 @@ public static class TracePrinter
             }
             else if (value is DiscoveryFaults discovery)
             {
-                parts.Add($"founded by discovery ({Describe(discovery)})");
+                parts.Add($"bootstrapped by discovery ({Describe(discovery)})");
             }
             else if (value is true)
             {

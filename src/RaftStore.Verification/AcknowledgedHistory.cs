@@ -102,7 +102,7 @@ public sealed class AcknowledgedHistory
             {
                 violations.Add(
                     $"the write of {write.Value ?? "nothing"} to {write.Key} got revision {write.Revision}, although revision {write.Begun} had been "
-                    + $"answered before it began");
+                    + $"returned before it began");
             }
         }
 
@@ -117,7 +117,7 @@ public sealed class AcknowledgedHistory
 
         foreach (Read read in _reads.Where(read => read.StoreRevision < read.Begun))
         {
-            violations.Add($"a read of {read.Key} saw revision {read.StoreRevision}, although revision {read.Begun} had been answered before it began");
+            violations.Add($"a read of {read.Key} saw revision {read.StoreRevision}, although revision {read.Begun} had been returned before it began");
         }
     }
 

@@ -78,7 +78,7 @@ internal sealed class HistoryCheck
         if (operation.Outcome == OperationOutcome.Ok && operation.CompletedAt < operation.InvokedAt)
         {
             throw new ArgumentException(
-                $"An operation on '{operation.Key}' was answered at {operation.CompletedAt}, before it was sent at {operation.InvokedAt}.");
+                $"An operation on '{operation.Key}' completed at {operation.CompletedAt}, before it was sent at {operation.InvokedAt}.");
         }
     }
 

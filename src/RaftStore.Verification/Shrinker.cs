@@ -133,7 +133,7 @@ internal sealed class Shrinker(string key, CheckOptions options)
         SearchProblem problem = SearchProblem.Of(facts, facts.Events);
         if (problem.ShowsTheFuture)
         {
-            reason = "an answer shows something that had not been sent yet";
+            reason = "a response shows something that had not been sent yet";
             return true;
         }
 

@@ -89,7 +89,7 @@ public sealed class MembershipTests
         (int status, string body) = await asked.Http.SendJsonAsync(HttpMethod.Post, "/v1/cluster/members/n9/promote", null);
 
         Assert.Equal(409, status);
-        Assert.Contains("does not answer", body, StringComparison.Ordinal);
+        Assert.Contains("does not respond", body, StringComparison.Ordinal);
         Assert.Equal("learner", await cluster.RoleOfAsync("n9"));
         await cluster.PutAsync(asked, "k", "v");
         Assert.Equal(200, (await asked.Http.SendJsonAsync(HttpMethod.Delete, "/v1/cluster/members/n9", null)).Status);
@@ -190,7 +190,7 @@ public sealed class MembershipTests
         using (ServerProcess joining = ServerProcess.Start([.. arguments, "--peer-advertise", unreachable]))
         {
             await cluster.HoldsAsync("it says why it waits",
-                () => Task.FromResult(joining.Output.Contains($"No node answers at {unreachable}", StringComparison.Ordinal)));
+                () => Task.FromResult(joining.Output.Contains($"No node responds at {unreachable}", StringComparison.Ordinal)));
             Assert.Null(await cluster.RoleOfAsync("n2"));
             Assert.False(joining.HasExited);
         }

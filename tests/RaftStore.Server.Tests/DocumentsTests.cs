@@ -47,14 +47,14 @@ public sealed class DocumentsTests(OneNode node)
     }
 
     private static string NameOf(RequiredPermission permission) =>
-        permission.ToString().Replace(", OrSelf", ", or the own password", StringComparison.Ordinal).ToLowerInvariant();
+        permission.ToString().Replace(", OrSelf", ", or none to change your own password", StringComparison.Ordinal).ToLowerInvariant();
 
     private static string NameOf(RequiredNodeState state) => state switch
     {
         RequiredNodeState.None => "",
         RequiredNodeState.Bootstrapped => "a formed cluster",
         RequiredNodeState.Running => "a node that is not shutting down",
-        RequiredNodeState.Serving => "a node with a sound state",
+        RequiredNodeState.Serving => "a serving node",
         _ => throw new ArgumentOutOfRangeException(nameof(state), state, "Not a node state."),
     };
 

@@ -40,7 +40,7 @@ public sealed class BadHistoryTests
 
     [Fact]
     public void DirtyRead_WriteNotApplied_IsFound()
-        => Assert.Contains("answered as not applied", AssertBad(2, PutDropped(1, "k", "a", 0, 1), Get(2, "k", "a", 2, 3)).Title, StringComparison.Ordinal);
+        => Assert.Contains("reported as not applied", AssertBad(2, PutDropped(1, "k", "a", 0, 1), Get(2, "k", "a", 2, 3)).Title, StringComparison.Ordinal);
 
     [Fact]
     public void DirtyRead_FailedCondition_IsFound()
@@ -96,7 +96,7 @@ public sealed class BadHistoryTests
     {
         AssertBad(2, Put(1, "k", "a", 0, 1, 1), PutRefused(2, "k", "b", 2, 3, Precondition.IfRevision(1)));
         AssertBad(1, PutRefused(2, "k", "b", 2, 3, Precondition.IfAbsent));
-        Assert.Contains("names the very state it asked for",
+        Assert.Contains("reports the state that the condition required",
             AssertBad(1, Put(1, "k", "a", 0, 1, 1), PutRefused(2, "k", "b", 2, 3, Precondition.IfRevision(1), 1, 1)).Title, StringComparison.Ordinal);
     }
 
@@ -142,7 +142,7 @@ public sealed class BadHistoryTests
 
     [Fact]
     public void Answer_OlderThanEarlierAnswer_IsFound()
-        => Assert.Contains("though revision 7 had been answered", AssertBad(2, Put(1, "other", "x", 0, 1, 7), Get(2, "k", null, 2, 3, 0, 6)).Title,
+        => Assert.Contains("though revision 7 had been returned", AssertBad(2, Put(1, "other", "x", 0, 1, 7), Get(2, "k", null, 2, 3, 0, 6)).Title,
             StringComparison.Ordinal);
 
     [Fact]

@@ -168,7 +168,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
         {
             if (_isStopped)
             {
-                throw new HandshakeException("this formation has ended");
+                throw new HandshakeException("this bootstrap attempt has ended");
             }
 
             Take(status);

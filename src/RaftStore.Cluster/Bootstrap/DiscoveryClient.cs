@@ -177,7 +177,7 @@ internal sealed class DiscoveryClient : IDisposable
             thread.Join((int)Math.Max(0, deadlineMs - Environment.TickCount64));
         }
 
-        return [.. addresses.Select((address, index) => Volatile.Read(ref results[index]) ?? new ProbeResult(address, null, "no answer in time"))];
+        return [.. addresses.Select((address, index) => Volatile.Read(ref results[index]) ?? new ProbeResult(address, null, "no response in time"))];
     }
 
     private ProbeResult Ask(string address)

@@ -40,7 +40,7 @@ internal sealed class DnsServerResolver(IPEndPoint server) : IHostResolver
         catch (Exception error) when (error is DnsResponseException or DnsResponseParseException or ArgumentException)
         {
             // The library reports some malformed responses as an ArgumentException.
-            throw new SocketException((int)SocketError.NoRecovery, $"the DNS server {server} does not answer: {error.Message.Split('\n')[0]}");
+            throw new SocketException((int)SocketError.NoRecovery, $"the DNS server {server} does not respond: {error.Message.Split('\n')[0]}");
         }
     }
 }

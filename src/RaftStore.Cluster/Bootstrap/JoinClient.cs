@@ -19,7 +19,7 @@ internal sealed class JoinClient : IDisposable
     /// <summary>The longest response accepted: enough for a configuration with a thousand members.</summary>
     private const int MaxResponseBytes = 4 << 20;
 
-    private const string NoResponse = "it closed the connection without an HTTP answer; use the member's client URL, not its peer address";
+    private const string NoResponse = "it closed the connection without an HTTP response; use the member's client URL, not its peer address";
 
     private readonly ServerSettings _settings;
     private readonly ulong _instance;
@@ -104,7 +104,7 @@ internal sealed class JoinClient : IDisposable
             // If the responding node is not ready, ignore its detail text. The text says what that node is waiting for, which may be this node.
             ProblemResponse? problem = ReadProblem(text);
             string reason = problem?.Type == ErrorTypes.NotReady ? "it is not in a cluster yet, or has no leader"
-                : problem?.Detail ?? $"it answered {(int)response.StatusCode}";
+                : problem?.Detail ?? $"it responded with status {(int)response.StatusCode}";
 
             // A retry may succeed: perhaps the cluster cannot resolve this node's address yet.
             bool mayPass = problem?.Type == ErrorTypes.MemberUnreachable;

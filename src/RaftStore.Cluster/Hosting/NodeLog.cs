@@ -20,7 +20,7 @@ internal static partial class NodeLog
     public static partial void TornTail(ILogger log, long bytes, long lastIndex, long term);
 
     [LoggerMessage(2203, LogLevel.Warning,
-        "--cluster differs from the initial members of this cluster: {Difference}. The data directory counts; --cluster only adds addresses to try")]
+        "--cluster differs from the initial members of this cluster: {Difference}. The data directory takes precedence; --cluster only adds addresses to try")]
     public static partial void ListDiffers(ILogger log, string difference);
 
     [LoggerMessage(2204, LogLevel.Information, "Node {Name} (id {Id}) of cluster {Cluster} is running, term {Term}, last index {LastIndex}")]

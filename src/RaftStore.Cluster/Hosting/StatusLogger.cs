@@ -124,10 +124,10 @@ internal sealed class StatusLogger : IDisposable
     private static string TextOf(StepDownReason reason) => reason switch
     {
         StepDownReason.NewerTerm => "another node leads or campaigns in a newer term",
-        StepDownReason.NoQuorum => "it heard from too few voters for an election timeout",
+        StepDownReason.NoQuorum => "too few voters responded within an election timeout",
         StepDownReason.DiskStuck => "its disk did not respond for an election timeout",
         StepDownReason.NoCapacity => "it is short of disk space or memory, and transferred leadership to a member that is not",
-        StepDownReason.Transfer => "it was asked to hand over",
+        StepDownReason.Transfer => "it was asked to transfer leadership",
         StepDownReason.NotVoter => "it no longer has a vote",
         StepDownReason.StateCorrupt => "its state is wrong",
         _ => throw new ArgumentOutOfRangeException(nameof(reason), reason, "Not a reason."),

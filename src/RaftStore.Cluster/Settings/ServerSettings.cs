@@ -107,7 +107,7 @@ internal sealed record ServerSettings(FlagSet Flags)
         "The shortest time without a leader before a node starts an election.");
 
     public int MaxElectionTimeoutMs { get; init; } = Flags.Duration("election-timeout-max", 2 * Second, 30, 10 * Minute,
-        "The longest such time. Each node waits a random time between the two.", "twice --election-timeout-min");
+        "The longest time without a leader before a node starts an election. Each node picks a random time in this range.", "twice --election-timeout-min");
 
     public int RequestTimeoutMs { get; init; } = Flags.Duration("request-timeout", 5 * Second, 10, 10 * Minute,
         "How long a request may wait for the cluster before it fails with 503 or 504.");
@@ -116,11 +116,11 @@ internal sealed record ServerSettings(FlagSet Flags)
         "The longest value that this node accepts. The cluster has its own limit, the setting valueBytesMax (kvctl settings), 1536KiB at first.");
 
     public long MaxMemoryBytes { get; init; } = Flags.Size("max-memory", MemoryBudget.DefaultBytes, 128 * MiB, TiB,
-        "This node's memory for keys, history, log, requests, responses and watches. The cluster's quota follows the voter with the least.",
+        "This node's memory for keys, history, log, requests, responses and watches. The voter with the least memory determines the cluster's quota.",
         "three quarters of the container's limit, or DOTNET_GCHeapHardLimit, or the machine's memory");
 
     public long QuotaBytes { get; init; } = Flags.Size("quota", 0, 16 * KiB, TiB,
-        "The largest store that this node can hold. When it is reached, the whole cluster is read-only until you end that, as in etcd. Without it, only the "
+        "The largest store that this node can hold. At this size, the whole cluster is read-only until you clear readOnly, as in etcd. Without it, only the "
         + "cluster's setting quotaBytes applies, which accepts puts again as soon as there is space.");
 
     public long SnapshotLogBytes { get; init; } = Flags.Size("snapshot-log-size", 256 * MiB, 64 * KiB, TiB,
@@ -136,18 +136,18 @@ internal sealed record ServerSettings(FlagSet Flags)
         "Bytes per second that one client may send and receive. Then its requests get 429.");
 
     public int MaxClientConnections { get; init; } = Flags.Number("client-connection-limit", 0, 1, Million,
-        "The most connections of one address. Further ones are closed at once.");
+        "The maximum number of connections from one address. Further connections are closed at once.");
 
-    public int MaxClientWatches { get; init; } = Flags.Number("client-watch-limit", 0, 1, Million, "The most watches of one client. Further ones get 429.");
+    public int MaxClientWatches { get; init; } = Flags.Number("client-watch-limit", 0, 1, Million, "The limit on watches per client. Further watches get 429.");
 
     public int MaxConnections { get; init; } = Flags.Number("connection-limit", 16_384, 1, Million,
-        "The most client connections at a time. A further one replaces a connection of the address that holds the most, or is closed.");
+        "The maximum number of client connections. At the limit, a new one is closed, or replaces one from the address with the most connections.");
 
     public bool ServesEtcd { get; } = Flags.Choice("etcd-api", ["on", "off"], "Whether etcd's API is served too, on the addresses of --listen.") == "on";
 
     /// <summary>The default is the etcd version that the differential test runs against.</summary>
     public Version EtcdVersion { get; } = Flags.Version("etcd-version", new Version(3, 5, 30),
-        "The version that etcd's clients are told, for tools that want a later etcd. It changes no behaviour.");
+        "The version reported to etcd's clients, for tools that require a later etcd. It changes no behaviour.");
 
     public int EtcdProgressMs { get; } = Flags.Duration("etcd-progress-interval", 2 * Second, 100, Hour,
         "How often an idle watch of etcd's API reports its progress, if it asks for that.");

@@ -75,7 +75,7 @@ internal static class CertificateChecks
             => "is not signed by a CA in --peer-tls-ca: add its CA there, or append the intermediate certificates to its file",
         _ when faults.HasFlag(X509ChainStatusFlags.NotValidForUsage)
             => "lacks one of the extended key usages serverAuth and clientAuth: a node needs both, so ask for a certificate with both",
-        _ when faults.HasFlag(X509ChainStatusFlags.NotTimeValid) => "has expired or is not valid yet, or its CA's has: renew it, and check the clocks",
+        _ when faults.HasFlag(X509ChainStatusFlags.NotTimeValid) => "or its CA has expired or is not valid yet: renew it, and check the clocks",
         _ => $"has an invalid chain ({faults}): ask its CA for another",
     };
 

@@ -90,7 +90,7 @@ internal static class HandshakeFrames
     public static HandshakeResponse ReadResponse(PeerSocket socket, int timeoutMs, int maxLength = MaxRequestBytes) =>
         Read(socket, maxLength, timeoutMs) is { } bytes
             ? Parse<HandshakeResponse>(bytes)
-            : throw new HandshakeException("the connection was closed without an answer");
+            : throw new HandshakeException("the connection was closed without a response");
 
     private static T Parse<T>(byte[] bytes)
         where T : class => ProtobufMessages.TryParse<T>(bytes) ?? throw new HandshakeException("the handshake cannot be read");

@@ -19,7 +19,7 @@ internal readonly record struct PeerProbe(PeerInfo? Node, string Error)
         }
         catch (TimeoutException)
         {
-            return new PeerProbe(null, $"no answer within {timeoutMs} ms");
+            return new PeerProbe(null, $"no response within {timeoutMs} ms");
         }
     }
 

@@ -292,10 +292,10 @@ internal sealed class PeerSocket : IDisposable
     {
         const int tcpLevel = 6;
         const int tcpUserTimeout = 18;
-        const int unansweredMs = 10_000;
+        const int userTimeoutMs = 10_000;
         if (OperatingSystem.IsLinux())
         {
-            socket.SetRawSocketOption(tcpLevel, tcpUserTimeout, BitConverter.GetBytes(unansweredMs));
+            socket.SetRawSocketOption(tcpLevel, tcpUserTimeout, BitConverter.GetBytes(userTimeoutMs));
         }
     }
 

@@ -75,7 +75,7 @@ internal static class BootstrapReport
         {
             return identity is null
                 ? $"all initial members have met; waiting for {coordinator} to choose the cluster's id"
-                : $"this node has confirmed cluster {identity.Cluster}; waiting for {coordinator} to hear from every initial member";
+                : $"this node has confirmed cluster {identity.Cluster}; waiting for {coordinator} to get every initial member's confirmation";
         }
 
         IEnumerable<string> open = others.Where(other => identity is null || other.Verified!.Cluster != identity.Cluster).Select(other => other.Member.Name);

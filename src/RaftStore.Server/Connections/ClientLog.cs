@@ -6,7 +6,7 @@ namespace RaftStore.Server.Connections;
 internal static partial class ClientLog
 {
     [LoggerMessage(1100, LogLevel.Error,
-        "A {Method} request failed in term {Term} at applied index {AppliedIndex}. The client was told that the outcome is unknown. Please report this")]
+        "A {Method} request failed in term {Term} at applied index {AppliedIndex}. The client got the outcome 'unknown'. Please report this")]
     public static partial void RequestFailed(ILogger logger, string method, long term, long appliedIndex, Exception exception);
 
     [LoggerMessage(1101, LogLevel.Warning,

@@ -72,7 +72,7 @@ internal sealed class RequestBodyBudget : IDisposable
         if (body.Node.List is null && body.AbortReason is null && _isShortOfMemory())
         {
             body.AbortReason = new Problem(
-                ProblemType.Overloaded, "This node is short of memory, so it takes no long values. Ask another node, or try again later.");
+                ProblemType.Overloaded, "This node is short of memory, so it refuses large values. Ask another node, or try again later.");
             return false;
         }
 

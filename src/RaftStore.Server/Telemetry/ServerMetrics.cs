@@ -47,7 +47,7 @@ internal sealed class ServerMetrics(
         Group("raftstore_raft_snapshot_index", "The last entry in the latest durable snapshot.", () => node.Status.SnapshotIndex);
         Group("raftstore_raft_members", "Voters in the current configuration.", () => node.Status.Configuration.Voters.Length);
         Group("raftstore_raft_learners", "Learners in the current configuration.", () => node.Status.Configuration.Learners.Length);
-        Group("raftstore_raft_staleness_seconds", "The most that a stale read on this node can be behind. Missing until the node has heard from a leader.",
+        Group("raftstore_raft_staleness_seconds", "The maximum staleness of a read on this node. Missing until a leader has contacted the node.",
             () => node.Status.FreshAsOfMs is >= 0 and long freshMs ? Math.Max(0, node.Clock.NowMs - freshMs) / 1e3 : null);
         Group("raftstore_quarantined", "1 while the node's state is known to differ from the others'.", () => Flag(node.Status.Divergence is not null));
         Group("raftstore_loading", "1 while the node loads a snapshot and serves no data.", () => Flag(node.Status.Loading is not null));

@@ -38,7 +38,7 @@ internal sealed class Permissions(NodeHost host)
     {
         _hasCaughtUp = _hasCaughtUp || host.Replica?.Status.FreshAsOfMs >= 0;
         return _hasCaughtUp || IsAloneWithoutAccounts() || Rules is { IsEnabled: true } ? null : new Problem(ProblemType.NotCaughtUp,
-            "This node has not heard from the others since it started, so it does not know who may read. Ask another node, or try again.");
+            "This node has had no contact with the others since it started, so it does not know who may read. Ask another node, or try again.");
     }
 
     /// <summary>Checks a call.</summary>
@@ -66,7 +66,7 @@ internal sealed class Permissions(NodeHost host)
 
     /// <summary>The error for a caller whose credentials are no longer valid. etcd's clients log in again after this error.</summary>
     public static Problem LoginEnded()
-        => new(ProblemType.Unauthenticated, "The token is unknown, or has ended. Log in again, or ask for a new one.") { IsTokenInvalid = true };
+        => new(ProblemType.Unauthenticated, "The token is unknown or has expired. Log in again, or ask for a new one.") { IsTokenInvalid = true };
 
     private bool IsAloneWithoutAccounts() => host.Replica?.Status.Role is RaftRole.PreCandidate or RaftRole.Candidate && Rules?.Accounts.Any() == false;
 }

@@ -30,7 +30,7 @@ internal sealed class BackupService(NodeHost host, Permissions permissions, Serv
         catch (RevisionCompactedException)
         {
             return new Problem(ProblemType.Overloaded,
-                "The backup was cut off: what was overwritten meanwhile did not fit into --max-memory. Take it while less is written, or from a larger node.");
+                "The backup was cut off: the values overwritten meanwhile did not fit into --max-memory. Retry under less write load, or on a larger node.");
         }
         catch (KvInvariantException broken)
         {

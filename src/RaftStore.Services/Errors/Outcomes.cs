@@ -74,9 +74,9 @@ internal static class Outcomes
         { StoreRevision = result.Revision },
         KvStatus.KeyNotFound => new Problem(ProblemType.KeyNotFound, "The key does not exist, so it has no value or lease to keep. Nothing was done."),
         KvStatus.LeaseNotFound => new Problem(ProblemType.LeaseNotFound,
-            "There is no such lease. It may have ended, and the lease of a key that was put with a ttl is for that key alone. Nothing was done."),
+            "There is no such lease. It may have ended, or it belongs to a key that was put with a ttl and cannot be shared. Nothing was done."),
         KvStatus.LeaseExists => new Problem(ProblemType.LeaseExists, "A lease with this id exists. Choose another id, or leave it out to get a free one."),
-        KvStatus.LeaseFull => new Problem(ProblemType.RangeTooLarge, $"A lease can have {KvLease.MaxKeys} keys, and this one does. Use another lease."),
+        KvStatus.LeaseFull => new Problem(ProblemType.RangeTooLarge, $"This lease already has the maximum of {KvLease.MaxKeys} keys. Use another lease."),
         KvStatus.TooManyLeases => new Problem(ProblemType.LeaseLimit,
             "You have as many leases as one client may have (setting clientLeasesMax). Locks, sessions and keys with a ttl have one each. End one first."),
         KvStatus.LockHeld => new Problem(ProblemType.LockHeld, "Somebody else holds the lock. Wait for it, or try again later.")
@@ -92,7 +92,7 @@ internal static class Outcomes
             "Another request had this Idempotency-Key in the last 10 minutes. Use a new key for each write, and repeat a write exactly as it was."),
         KvStatus.SessionExpired => new Problem(ProblemType.SessionExpired,
             "The session of this Idempotency-Key has ended, or the result of the request is forgotten: an earlier try may have been applied, this one was not. "
-            + "Read what is there, open a new session (POST /v1/sessions), and go on with it. If you meant no session, use a key that is not NUMBER.NUMBER."),
+            + "Read the keys, then continue with a new session (POST /v1/sessions). To write without a session, use a key that is not NUMBER.NUMBER."),
 
         // The result's Version is 1 if the failure branch ran; see KvResult.Within.
         KvStatus.ResultForgotten => new Problem(ProblemType.ResultForgotten,
@@ -101,7 +101,7 @@ internal static class Outcomes
                 : $"A comparison failed, and the failure branch was applied by revision {result.Revision}. The response was too long to keep. Read the keys."),
         KvStatus.Forbidden or KvStatus.Unauthenticated => Denied(isAuthenticated: result.Status == KvStatus.Forbidden),
         KvStatus.TooManyKeys => new Problem(ProblemType.Overloaded,
-            "The cluster remembers as many of your idempotency keys as it can. Try again later, or write without a key."),
+            "The cluster has no capacity for more of your idempotency keys. Try again later, or write without a key."),
         _ => throw new ArgumentOutOfRangeException(nameof(result), result.Status, "Unknown command status."),
     };
 
@@ -113,7 +113,7 @@ internal static class Outcomes
         RefusalReason.NoLeader => new Problem(ProblemType.NoLeader,
             "There is no leader: an election is under way, or a majority of the nodes cannot be reached. Try again."),
         RefusalReason.Overloaded => new Problem(ProblemType.Overloaded,
-            "Too many requests are waiting, or the leader is about to hand over. Slow down, and try again later."),
+            "Too many requests are waiting, or the leader is transferring leadership. Slow down, and try again later."),
         RefusalReason.NodeQuota =>
             new Problem(ProblemType.QuotaReached, "This does not fit into the node's --quota. Delete keys and compact, or raise it.") { IsOfThisNode = true },
         RefusalReason.DiskFull => new Problem(ProblemType.DiskFull,
@@ -131,12 +131,12 @@ internal static class Outcomes
         RefusalReason.TimedOut when isWrite => new Problem(ProblemType.NotProposed,
             "The cluster was too busy to begin with this write, so nothing was written. Try again."),
         RefusalReason.TimedOut => new Problem(ProblemType.Timeout,
-            "The read could not be confirmed in time: no majority answered, or this node is behind. Try again, ask another node, or use consistency=stale."),
+            "The read could not be confirmed in time: no majority responded, or this node is behind. Try again, ask another node, or use consistency=stale."),
         _ => throw new ArgumentOutOfRangeException(nameof(reason), reason, "Not a reason."),
     };
 
     /// <summary>The error for a caller without the permission. It does not reveal whether the resource exists.</summary>
     public static Problem Denied(bool isAuthenticated) => isAuthenticated
-        ? new Problem(ProblemType.Forbidden, "You lack the permission for that. Ask a user with the permission 'auth' for a role that has it.")
-        : new Problem(ProblemType.Unauthenticated, "Show who you are: with a token, a user name and password, or a client certificate.");
+        ? new Problem(ProblemType.Forbidden, "You lack the permission for this request. A user with the permission 'auth' can give you a suitable role.")
+        : new Problem(ProblemType.Unauthenticated, "Authenticate with a token, a user name and password, or a client certificate.");
 }

@@ -19,7 +19,7 @@ internal sealed record ProblemType(string Name, string Title, int Status)
     public static readonly ProblemType InvalidSetting = new("invalid-setting", "A setting is unknown or out of range", 400);
     public static readonly ProblemType HostNotAllowed = new("host-not-allowed", "This node does not serve that host name", 400);
     public static readonly ProblemType NotSupported = new("not-supported", "This version does not support that yet", 400);
-    public static readonly ProblemType Unauthenticated = new("unauthenticated", "The caller has not shown who they are", 401);
+    public static readonly ProblemType Unauthenticated = new("unauthenticated", "The caller is not authenticated", 401);
     public static readonly ProblemType Forbidden = new("forbidden", "The caller may not do that", 403);
     public static readonly ProblemType KeyNotFound = new("key-not-found", "The key does not exist", 404);
     public static readonly ProblemType NotFound = new("not-found", "There is nothing at this path", 404);
@@ -33,9 +33,9 @@ internal sealed record ProblemType(string Name, string Title, int Status)
     public static readonly ProblemType LockNotHeld = new("lock-not-held", "Nobody holds the lock", 404);
     public static readonly ProblemType LockHeld = new("lock-held", "Somebody else holds the lock", 409);
     public static readonly ProblemType SessionExpired = new("session-expired", "The session has ended, or no longer knows the request", 409);
-    public static readonly ProblemType ResultForgotten = new("result-forgotten", "The write was applied before, but its answer is not remembered", 409);
+    public static readonly ProblemType ResultForgotten = new("result-forgotten", "The write was applied before, but its response is no longer cached", 409);
     public static readonly ProblemType MemberConflict = new("member-conflict", "The cluster's members do not allow this change", 409);
-    public static readonly ProblemType MemberUnreachable = new("member-unreachable", "The new member does not answer", 409);
+    public static readonly ProblemType MemberUnreachable = new("member-unreachable", "The new member does not respond", 409);
     public static readonly ProblemType NotQuarantined = new("not-quarantined", "The member is not quarantined", 409);
     public static readonly ProblemType HashNotRecorded = new("hash-not-recorded", "No state hash is recorded at that index", 404);
     public static readonly ProblemType MethodNotAllowed = new("method-not-allowed", "The method is not allowed here", 405);
@@ -59,7 +59,7 @@ internal sealed record ProblemType(string Name, string Title, int Status)
     public static readonly ProblemType NotCaughtUp = new("not-caught-up", "This node is behind", 503);
     public static readonly ProblemType TooStale = new("too-stale", "This node may be staler than the request allows", 503);
     public static readonly ProblemType NotProposed = new("not-proposed", "The write could not be proposed in time", 503);
-    public static readonly ProblemType Timeout = new("timeout", "The cluster did not answer in time", 504);
+    public static readonly ProblemType Timeout = new("timeout", "The cluster did not respond in time", 504);
     public static readonly ProblemType DiskFull = new("disk-full", "Too few members have disk space", 507);
     public static readonly ProblemType LeaseLimit = new("lease-limit", "This client has as many leases as it may have", 507);
     public static readonly ProblemType QuotaReached = new("quota-reached", "The store has reached its quota", 507);

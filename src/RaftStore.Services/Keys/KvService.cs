@@ -359,7 +359,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
 
     private static Problem TooStale(long stalenessMs, long maxMs)
     {
-        string age = stalenessMs == ReadOutcome.UnknownAge ? "has not heard from a leader yet" : $"may be {stalenessMs} ms behind";
+        string age = stalenessMs == ReadOutcome.UnknownAge ? "has had no contact with a leader yet" : $"may be {stalenessMs} ms behind";
         return new Problem(ProblemType.TooStale, $"This node {age}, but max_staleness allows only {maxMs} ms. Ask another node, or try again.");
     }
 

@@ -50,7 +50,7 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
             if (asked.Problem is { } refused)
             {
                 return (null, isOnce && refused.Type == ProblemType.LeaseNotFound ? new Problem(ProblemType.LeaseNotFound,
-                    "The lock or the place in its queue that you got with this Idempotency-Key has ended. Use a new key to ask again.") : refused);
+                    "The lock or queue entry that you got with this Idempotency-Key has ended. Use a new key to ask again.") : refused);
             }
 
             LockClaim claim = new(request.Name, request.Owner, asked.Result.Lease!.Value.Id, request.Ticket, asked.Result.Version);
@@ -85,8 +85,8 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
     {
         ChangeOutcome released = await store.WriteAsync(call, new ReleaseLockCommand(name, token));
         return released.Problem?.Type != ProblemType.FenceFailed ? released.Problem
-            : released.Result.Previous is null ? new Problem(ProblemType.LockNotHeld, "Nobody holds this lock. It may have ended by itself.")
-            : new Problem(ProblemType.LockHeld, $"The lock's token is not {token}. Only its holder can give it back.")
+            : released.Result.Previous is null ? new Problem(ProblemType.LockNotHeld, "Nobody holds this lock. It may have expired.")
+            : new Problem(ProblemType.LockHeld, $"The lock's token is not {token}. Only its holder can release it.")
             {
                 Owner = released.Problem.Owner,
             };
@@ -113,7 +113,7 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
         if (left.Problem is not null)
         {
             return (null, new Problem(ProblemType.Timeout,
-                "The wait is over, but the cluster did not confirm that you have left the queue. You may still get the lock, until your ttl is over."));
+                "The wait is over, but the cluster did not confirm that you have left the queue. You may still get the lock until your ttl expires."));
         }
 
         return left.Result.Version > 0 ? (claim with { Token = left.Result.Version }, null)

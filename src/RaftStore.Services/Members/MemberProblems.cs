@@ -28,14 +28,14 @@ internal static class MemberProblems
                 $"{who} already has a data directory, and must not come back without it. Replace the member, or remove it first."),
             AdminResult.NotALearner => new Problem(ProblemType.MemberConflict, $"{who} already has a vote."),
             AdminResult.NotCaughtUp => new Problem(ProblemType.MemberConflict,
-                $"{who} does not answer or is too far behind. Wait until GET /v1/cluster shows that it has caught up."),
+                $"{who} does not respond or is too far behind. Wait until GET /v1/cluster shows that it has caught up."),
             AdminResult.WouldLoseQuorum => new Problem(ProblemType.MemberConflict,
-                $"Without {who}, too few voters would answer, or only one of two would be left. ?force=true removes it anyway."),
+                $"Without {who}, too few voters would respond, or only one of two would be left. ?force=true removes it anyway."),
             AdminResult.NoVoterLeft => new Problem(ProblemType.MemberConflict, $"{who} is the only voter, and a cluster needs at least one."),
             AdminResult.TooManyMembers => new Problem(ProblemType.MemberConflict, $"A cluster can have at most {ConfigurationCodec.MaxMembers} members."),
             AdminResult.NoSuchVoter => new Problem(ProblemType.MemberConflict, "The leader stays: that member has no vote, or there is no other voter."),
             AdminResult.Lagging => new Problem(ProblemType.MemberConflict,
-                "That member cannot lead now: it does not answer, or is too far behind (its disk may be full)."),
+                "That member cannot lead now: it does not respond, or is too far behind (its disk may be full)."),
             AdminResult.TransferFailed => new Problem(ProblemType.MemberConflict,
                 "The member did not take over within an election timeout. GET /v1/cluster shows who leads now."),
             AdminResult.NotQuarantined => new Problem(ProblemType.NotQuarantined,
@@ -53,8 +53,8 @@ internal static class MemberProblems
         return outcome.Result switch
         {
             AdminResult.TimedOut => new Problem(ProblemType.NoLeader,
-                $"{who} did not answer, or knows no leader to copy the state from. Its own state is unchanged. Try again."),
-            AdminResult.Unknown => new Problem(ProblemType.Timeout, $"{who} has not answered yet. If the repair has begun, it continues. Ask again."),
+                $"{who} did not respond, or knows no leader to copy the state from. Its own state is unchanged. Try again."),
+            AdminResult.Unknown => new Problem(ProblemType.Timeout, $"{who} has not responded yet. If the repair has begun, it continues. Ask again."),
             AdminResult.Overloaded => new Problem(ProblemType.Overloaded, "Too many changes are waiting. Nothing was done. Try again."),
             _ => Of(outcome, members),
         };

@@ -52,11 +52,11 @@ internal sealed class MemberReachability(NodeHost host)
     public static string? EvaluateNew(PeerInfo found, string name, ulong instance, ClusterId cluster) => found switch
     {
         _ when found.Name != name => Describe(found),
-        { Stage: NodeStage.Formed } when found.Cluster == cluster => $"{name} answers and still has its old data. Start it with an empty data directory",
+        { Stage: NodeStage.Formed } when found.Cluster == cluster => $"{name} responds and still has its old data. Start it with an empty data directory",
         { Stage: NodeStage.Formed } => $"{Describe(found)}: stop it, and start {name} with an empty data directory and --join",
         { Stage: NodeStage.Forming } => $"{name} is bootstrapping its own cluster there: start it with an empty data directory and --join instead",
         { Instance: var other } when instance != 0 && other != 0
-            && other != instance => $"a different {name} answers there: correct --peer-advertise of the new one, or stop the other",
+            && other != instance => $"a different {name} responds there: correct --peer-advertise of the new one, or stop the other",
         _ => null,
     };
 
@@ -76,20 +76,20 @@ internal sealed class MemberReachability(NodeHost host)
 
     private static Problem Unreachable(NewMember added, string error) => new(
         ProblemType.MemberUnreachable,
-        $"No node answers at {added.Peer} ({error.TrimEnd('.')}). Start {added.Name} with --join, or correct the address.");
+        $"No node responds at {added.Peer} ({error.TrimEnd('.')}). Start {added.Name} with --join, or correct the address.");
 
     private static Problem? Refusal(string? reason, string peer) => reason is null
         ? null
         : new Problem(ProblemType.MemberConflict, $"{peer} is in use: {reason}. ?force=true does it anyway.");
 
     private static string Describe(PeerInfo found) => found.Stage == NodeStage.Formed
-        ? $"{found.Name} (id {found.Id} of cluster {found.Cluster}) answers"
-        : $"{found.Name} answers";
+        ? $"{found.Name} (id {found.Id} of cluster {found.Cluster}) responds"
+        : $"{found.Name} responds";
 
     /// <summary>True if the node is still bootstrapping and its <c>--cluster</c> names a member of this cluster. Such a node joins once it is added.</summary>
-    private bool WaitsForThisCluster(PeerInfo found, NewMember added) => found is { Stage: NodeStage.Forming, InitialMembers: { } founders }
-        && found.Name == added.Name && founders.Voters.Any(founder => founder.Name != found.Name
-            && host.StartedReplica.Status.Configuration.FindByName(founder.Name)?.PeerAddress == founder.PeerAddress);
+    private bool WaitsForThisCluster(PeerInfo found, NewMember added) => found is { Stage: NodeStage.Forming, InitialMembers: { } initial }
+        && found.Name == added.Name && initial.Voters.Any(voter => voter.Name != found.Name
+            && host.StartedReplica.Status.Configuration.FindByName(voter.Name)?.PeerAddress == voter.PeerAddress);
 
     private bool IsMember(PeerInfo found, NodeId member) => found.Stage == NodeStage.Formed && found.Cluster == host.Cluster && found.Id == member;
 }

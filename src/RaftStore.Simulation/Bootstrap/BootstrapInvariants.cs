@@ -30,7 +30,7 @@ internal sealed class BootstrapInvariants(World world)
 
     /// <summary>A machine that joins must never have bootstrapped a cluster.</summary>
     public void Joins(BootstrappingNode node)
-        => Require.That(!_durable.ContainsKey(node.Name), $"{node.Name} asks to join, although its disk says that it is founding a cluster");
+        => Require.That(!_durable.ContainsKey(node.Name), $"{node.Name} asks to join, although its disk says that it is bootstrapping a cluster");
 
     /// <summary>Checks a machine's durable identity against its previous durable identity.</summary>
     public void Found(BootstrappingNode node, NodeIdentity? identity)
@@ -45,7 +45,7 @@ internal sealed class BootstrapInvariants(World world)
         CheckList(node, identity);
         Require.That(
             before is null || InitialCluster.AreEqual(before.InitialMembers, identity.InitialMembers),
-            $"{node.Name} was durably founding {Describe(before?.InitialMembers)}, but gives that up for {Describe(identity.InitialMembers)}");
+            $"{node.Name} had stored the initial members {Describe(before?.InitialMembers)}, but replaces them with {Describe(identity.InitialMembers)}");
         Require.That(
             before is not { State: BootstrapPhase.Formed } || (identity.State == BootstrapPhase.Formed && identity.Cluster == before.Cluster),
             $"{node.Name} was formed in cluster {before?.Cluster}, but is now {identity.State} in {identity.Cluster}");
@@ -64,7 +64,7 @@ internal sealed class BootstrapInvariants(World world)
         Configuration list = identity.InitialMembers;
         int expected = world.Profile.Machines;
         Require.That(list.Voters.Length == expected && list.Members.Length == expected,
-            $"{node.Name} founds a cluster of {Describe(list)}, but {expected} were expected");
+            $"{node.Name} bootstraps a cluster of {Describe(list)}, but {expected} were expected");
         Require.That(
             list.Voters.Select(member => member.Id).Distinct().Count() == expected
                 && list.Voters.Select(member => member.PeerAddress).Distinct().Count() == expected,
@@ -98,10 +98,10 @@ internal sealed class BootstrapInvariants(World world)
     {
         Require.That(
             !one.List.Voters.Any(member => other.List.FindByName(member.Name) is not null),
-            $"two clusters are founded: {one.Cluster} by {Describe(one.List)}, and {other.Cluster} by {Describe(other.List)}");
+            $"two clusters are bootstrapped: {one.Cluster} by {Describe(one.List)}, and {other.Cluster} by {Describe(other.List)}");
         CheckNeverAsked(one, other);
         CheckNeverAsked(other, one);
-        world.Coverage.Hit("two clusters founded by machines that never met");
+        world.Coverage.Hit("two clusters bootstrapped by machines that never met");
     }
 
     private void CheckNeverAsked(Bootstrapped one, Bootstrapped other)
@@ -112,8 +112,8 @@ internal sealed class BootstrapInvariants(World world)
             bool knew = isBetween && _firm.TryGetValue(caller, out Moment mine) && _firm.TryGetValue(asked, out Moment theirs)
                 && mine.Incarnation == callerIncarnation && theirs.Incarnation == calleeIncarnation && atUs < mine.AtUs && mine.AtUs - atUs < RememberedUs;
             Require.That(!knew,
-                $"two clusters are founded, {one.Cluster} by {Describe(one.List)} and {other.Cluster} by {Describe(other.List)}, although {caller} had "
-                + $"asked {asked} before it was firm");
+                $"two clusters are bootstrapped, {one.Cluster} by {Describe(one.List)} and {other.Cluster} by {Describe(other.List)}, although {caller} had "
+                + $"probed {asked} before choosing its initial members");
         }
     }
 

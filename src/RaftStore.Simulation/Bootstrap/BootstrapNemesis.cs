@@ -82,7 +82,7 @@ internal sealed class BootstrapNemesis(World world, SimulatedBootstrap bootstrap
         bool isOneWay = _random.OneIn(2);
         Partition partition = isOneWay ? new Partition([(one, other)]) : Partition.Between([one], [other]);
         network.Raise(partition);
-        world.Coverage.Hit("founders cut off from each other");
+        world.Coverage.Hit("initial members cut off from each other");
         world.Trace.Print($"no message from machine {one} reaches machine {other}{(isOneWay ? "" : ", nor the other way")}");
         world.Events.After(_random.Between(10_000, MaxCutUs), () => network.Clear(partition));
     }
@@ -128,7 +128,7 @@ internal sealed class BootstrapNemesis(World world, SimulatedBootstrap bootstrap
 
             _hasLostOne = true;
             world.Coverage.Hit(identity.State == BootstrapPhase.Formed
-                ? "founder's disk lost while it alone was formed" : "founder's disk lost while founding");
+                ? "disk of the only formed member lost" : "initial member's disk lost during bootstrap");
         }
 
         victim.Wipe("its disk is lost");

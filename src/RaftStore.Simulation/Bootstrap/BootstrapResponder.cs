@@ -27,7 +27,7 @@ internal sealed class BootstrapResponder(PeerIdentity self, BootstrapState state
     {
         if (response is null)
         {
-            return new ProbeResult(address, null, "no answer in time");
+            return new ProbeResult(address, null, "no response in time");
         }
 
         try
@@ -64,10 +64,10 @@ internal sealed class BootstrapResponder(PeerIdentity self, BootstrapState state
     /// <param name="members">The configuration that the machine has applied, if it is a member.</param>
     /// <param name="nowMs">The machine's monotonic time.</param>
     /// <param name="take">Receives an initial member's message; returns false if handling the message ended the process.</param>
-    public byte[]? Answer(byte[] request, PeerIdentity? member, Configuration? members, long nowMs, Func<BootstrapStatus, bool> take)
+    public byte[]? Respond(byte[] request, PeerIdentity? member, Configuration? members, long nowMs, Func<BootstrapStatus, bool> take)
     {
         HandshakeRequest hello = ProtobufMessages.TryParse<HandshakeRequest>(Unpack(request, out byte[] rest))
-            ?? throw new SimulationFailureException($"{self.Name} received a hello that it cannot read");
+            ?? throw new SimulationFailureException($"{self.Name} received a handshake request that it cannot read");
         HandshakeResponse welcome = HandshakeRules.Respond(hello, member ?? self, members, canBootstrap: Formation is not null);
         bool isProbe = hello.Channel == HandshakeChannel.Probe;
         if (isProbe && welcome.Refusal == HandshakeRefusal.None)
@@ -85,7 +85,7 @@ internal sealed class BootstrapResponder(PeerIdentity self, BootstrapState state
     }
 
     private static HandshakeResponse Welcome(byte[] response, out byte[] rest)
-        => ProtobufMessages.TryParse<HandshakeResponse>(Unpack(response, out rest)) ?? throw new HandshakeException("something else answers there, not a node");
+        => ProtobufMessages.TryParse<HandshakeResponse>(Unpack(response, out rest)) ?? throw new HandshakeException("the response does not come from a node");
 
     private static byte[] Pack<T>(T handshake, byte[] rest)
         where T : class

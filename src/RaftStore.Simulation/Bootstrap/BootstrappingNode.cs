@@ -97,7 +97,7 @@ internal sealed class BootstrappingNode
     /// <summary>Cuts the power.</summary>
     public void PowerCut()
     {
-        _world.Coverage.Hit("founder lost power while founding", IsBootstrapping ? 1 : 0);
+        _world.Coverage.Hit("initial member lost power during bootstrap", IsBootstrapping ? 1 : 0);
         End();
         Machine.Disk.PowerCut();
         _world.Trace.Print($"{Name} loses power");
@@ -123,7 +123,7 @@ internal sealed class BootstrappingNode
     /// <summary>Replaces the machine with an empty machine of the same name and address. The old disk and its member id are lost.</summary>
     public void Replace(SimulatedMachine machine)
     {
-        Wipe("it was lost while the others founded a cluster");
+        Wipe("it was lost while the others bootstrapped a cluster");
         Machine = machine;
     }
 
@@ -136,7 +136,7 @@ internal sealed class BootstrappingNode
     }
 
     /// <summary>Responds to a request to this machine.</summary>
-    public byte[]? Answer(byte[] request)
+    public byte[]? Respond(byte[] request)
     {
         if (!IsUp || _responder is not { } responder)
         {
@@ -144,7 +144,7 @@ internal sealed class BootstrappingNode
         }
 
         byte[]? response = null;
-        Guard(() => response = responder.Answer(request, member: null, members: null, Machine.NowMs, Take));
+        Guard(() => response = responder.Respond(request, member: null, members: null, Machine.NowMs, Take));
         return response;
     }
 
@@ -164,7 +164,7 @@ internal sealed class BootstrappingNode
                 + $"{(identity is null ? "an empty disk" : $"on its disk: {IdentifierFormatter.Of(identity.State)} in cluster {identity.Cluster}")}");
         if (_state.InitialMembers is not null)
         {
-            _world.Coverage.Hit("founder resumed its founding", identity is { State: BootstrapPhase.Forming } ? 1 : 0);
+            _world.Coverage.Hit("initial member resumed its bootstrap", identity is { State: BootstrapPhase.Forming } ? 1 : 0);
             Form();
         }
 
@@ -269,7 +269,7 @@ internal sealed class BootstrappingNode
             case BootstrapTransition.Abort:
                 _responder!.Formation = null;
                 _state.BootstrapAborted();
-                _world.Coverage.Hit("founding abandoned before it was done");
+                _world.Coverage.Hit("bootstrap abandoned before it was done");
                 break;
             case BootstrapTransition.Join:
                 Join();

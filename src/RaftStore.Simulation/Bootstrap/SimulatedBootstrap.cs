@@ -40,7 +40,7 @@ internal sealed class SimulatedBootstrap
         Membership = membership;
         _faults = faults;
         _random = new RandomStream(world.Seed, "founding");
-        _calls = new SimulatedRpc(world, Answer);
+        _calls = new SimulatedRpc(world, Respond);
         Names = new SimulatedDns(world, this, faults);
         Rules = new BootstrapInvariants(world);
         _nemesis = new BootstrapNemesis(world, this, faults, _calls.Network);
@@ -89,15 +89,15 @@ internal sealed class SimulatedBootstrap
         runUntil(() => IsBootstrapped || _world.Events.NowUs >= healUs);
         if (!IsBootstrapped)
         {
-            _world.Trace.Print("nothing hinders the founding any more");
+            _world.Trace.Print("all bootstrap faults are healed");
             Heal();
             runUntil(() => IsBootstrapped || _world.Events.NowUs >= _healedUs + MaxHealedUs);
         }
 
         Require.That(IsBootstrapped,
             $"no cluster has formed {MaxHealedUs / 1_000_000} seconds after everything was healed: {string.Join("; ", _nodes.Select(Describe))}");
-        _world.Coverage.Hit("cluster founded by discovery");
-        _world.Coverage.Hit("spare machine left out of the founding", _nodes.Count(node => _world.InitialMembers.FindByName(node.Name) is null));
+        _world.Coverage.Hit("cluster bootstrapped by discovery");
+        _world.Coverage.Hit("spare machine left out of the bootstrap", _nodes.Count(node => _world.InitialMembers.FindByName(node.Name) is null));
     }
 
     /// <summary>Ends all faults: every machine runs, and DNS returns all machines.</summary>
@@ -174,7 +174,7 @@ internal sealed class SimulatedBootstrap
     /// <summary>Called when a machine has stopped because its disk does not match a formed cluster. An operator restarts it with an empty disk.</summary>
     public void Refused(BootstrappingNode node)
     {
-        _world.Coverage.Hit("founder without its disk refused");
+        _world.Coverage.Hit("initial member without its disk refused");
         if (node.OnDisk is not null)
         {
             node.Wipe("an operator saw that its data belongs to another cluster");
@@ -212,7 +212,7 @@ internal sealed class SimulatedBootstrap
     // id.
     private void Lose(BootstrappingNode initialMember, NodeId member)
     {
-        _world.Coverage.Hit("founder's disk lost before its cluster was formed");
+        _world.Coverage.Hit("initial member's disk lost before its cluster was formed");
         SimulatedMachine lost = initialMember.Machine;
         initialMember.Replace(_world.AddMachine(lost.Name, lost.Address));
         _world.LoseInitialMember(lost, member);
@@ -220,7 +220,7 @@ internal sealed class SimulatedBootstrap
         RestartLater(initialMember);
     }
 
-    private byte[]? Answer(BootstrappingNode caller, int callerIncarnation, SimulatedMachine asked, byte[] request)
+    private byte[]? Respond(BootstrappingNode caller, int callerIncarnation, SimulatedMachine asked, byte[] request)
     {
         if (asked.Replica is { } replica)
         {
@@ -228,7 +228,7 @@ internal sealed class SimulatedBootstrap
             BootstrapResponder front = ResponderOf(asked, identity);
             PeerIdentity member = new(identity.Cluster, identity.Node, asked.Name, ClientAddressOf(asked), asked.Address);
             return asked.IsPaused
-                ? null : front.Answer(request, member, replica.Status.AppliedConfiguration, asked.NowMs,
+                ? null : front.Respond(request, member, replica.Status.AppliedConfiguration, asked.NowMs,
                 status => front.Formation!.Receive(status, asked.NowMs) || true);
         }
 
@@ -242,7 +242,7 @@ internal sealed class SimulatedBootstrap
             Rules.Asked(caller.Name, callerIncarnation, node);
         }
 
-        return node.Answer(request);
+        return node.Respond(request);
     }
 
     // Returns a running member's responder, which handles probes and the requests of initial members that missed the bootstrap.
@@ -279,8 +279,8 @@ internal sealed class SimulatedBootstrap
             if (node.OnDisk is { } left && (IsBootstrapped ? left.Cluster != _world.Cluster : IsStuck(left)))
             {
                 Rules.GivenUp(left.Cluster);
-                _world.Coverage.Hit(IsBootstrapped ? "second founding abandoned by an operator" : "stuck founding abandoned by an operator");
-                node.Wipe("an operator gave up its founding");
+                _world.Coverage.Hit(IsBootstrapped ? "second bootstrap abandoned by an operator" : "stuck bootstrap abandoned by an operator");
+                node.Wipe("an operator abandoned its bootstrap");
                 RestartLater(node);
             }
         }

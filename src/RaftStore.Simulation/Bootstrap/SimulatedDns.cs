@@ -59,12 +59,12 @@ internal sealed class SimulatedDns(World world, SimulatedBootstrap bootstrap, Di
     {
         if (_random.PerMille(faults.NameFailedPerMille))
         {
-            world.Coverage.Hit("name query failed");
-            return ([], "the name cannot be resolved: the name server does not answer");
+            world.Coverage.Hit("DNS query failed");
+            return ([], "the name cannot be resolved: the DNS server does not respond");
         }
 
         List<string> shown = [.. right.Where(_ => !_random.PerMille(faults.NameMissingPerMille))];
-        world.Coverage.Hit("name answer missing a machine", shown.Count < right.Length ? 1 : 0);
+        world.Coverage.Hit("DNS response missing a machine", shown.Count < right.Length ? 1 : 0);
         if (_random.PerMille(faults.NameStalePerMille))
         {
             shown.Add(_random.Below(3) switch

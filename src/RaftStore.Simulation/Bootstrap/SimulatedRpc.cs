@@ -99,7 +99,7 @@ internal sealed class SimulatedRpc
         if (channel == PeerChannel.Bulk)
         {
             _open.Remove(number);
-            call.Answered(content);
+            call.OnResponse(content);
         }
         else if (_serve(call.Caller, call.CallerIncarnation, _world.Machines[(int)to.Value - 1], content) is { } response)
         {
@@ -107,5 +107,5 @@ internal sealed class SimulatedRpc
         }
     }
 
-    private sealed record Call(BootstrappingNode Caller, int CallerIncarnation, Action<byte[]?> Answered);
+    private sealed record Call(BootstrappingNode Caller, int CallerIncarnation, Action<byte[]?> OnResponse);
 }

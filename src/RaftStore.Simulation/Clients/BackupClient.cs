@@ -126,7 +126,7 @@ internal sealed class BackupClient
             }
             else if (captured.Dropped.IsCancellationRequested)
             {
-                _world.Coverage.Hit("backup cut off by a snapshot that took the state's place");
+                _world.Coverage.Hit("backup cut off by an installed snapshot");
                 _rules.CheckCut([.. bytes]);
             }
             else if (steps.MoveNext())

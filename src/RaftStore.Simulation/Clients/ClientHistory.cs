@@ -64,7 +64,7 @@ internal sealed class ClientHistory(World world)
         if (result.Verdict == Verdict.NotLinearizable)
         {
             throw new SimulationFailureException(
-                $"the clients' history is not linearizable; {result.Violations.Count} faults, the first: "
+                $"the clients' history is not linearizable; {result.Violations.Count} violations, the first: "
                 + $"{result.Violations[0].Title}{Environment.NewLine}{result.Violations[0].Text}");
         }
 

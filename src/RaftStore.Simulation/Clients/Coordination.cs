@@ -57,7 +57,7 @@ internal sealed class Coordination(World world)
     }
 
     /// <summary>Checks a response.</summary>
-    public void Answered(int number, SimulatedRequest request, KvResult result)
+    public void OnResponse(int number, SimulatedRequest request, KvResult result)
     {
         Client client = _clients[number];
         switch (request.Value)
@@ -95,7 +95,7 @@ internal sealed class Coordination(World world)
     }
 
     /// <summary>Called if the outcome is unknown, or the request was refused.</summary>
-    public void Unanswered(int number, SimulatedRequest request)
+    public void OnNoResponse(int number, SimulatedRequest request)
     {
         // The revocation may have been applied. Forget the lease, or it would seem to have expired too early.
         _clients[number].Lease = request.Value == "revoke" ? 0 : _clients[number].Lease;
@@ -167,7 +167,7 @@ internal sealed class Coordination(World world)
         (KvStatus, long, long) response = (result.Status, result.Revision, result.Version);
         if (!_firstResults.TryAdd(id, response))
         {
-            Require.That(_firstResults[id] == response, $"the write {id} was answered with {_firstResults[id]}, and then with {response}");
+            Require.That(_firstResults[id] == response, $"the write {id} returned {_firstResults[id]}, and then {response}");
             world.Coverage.Hit("repeated write returned its first result");
         }
     }

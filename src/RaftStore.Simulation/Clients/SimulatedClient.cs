@@ -128,9 +128,9 @@ internal sealed class SimulatedClient
         {
             case RequestKind.ReadAtLeast:
                 // The response may be stale, but never older than any revision that this client has already seen.
-                Require.That(revision >= request.Revision, $"a read at revision {request.Revision} or later was answered at {revision}");
+                Require.That(revision >= request.Revision, $"a read at revision {request.Revision} or later was served at {revision}");
                 _begun = request.Revision;
-                _world.Coverage.Hit("read answered at its minimum revision");
+                _world.Coverage.Hit("read served at its minimum revision");
                 break;
             case RequestKind.ReadPast when view.ReadabilityOf(request.Revision) != RevisionReadability.Readable:
                 _world.Coverage.Hit($"past revision refused as {view.ReadabilityOf(request.Revision)}");
@@ -173,7 +173,7 @@ internal sealed class SimulatedClient
                 NoteApplied(request, outcome.Result);
                 return true;
             case WriteCertainty.NotApplied when request.Kind == RequestKind.Coordinate:
-                _workload.Coordination.Unanswered(_number, request);
+                _workload.Coordination.OnNoResponse(_number, request);
                 return false;
             case WriteCertainty.NotApplied:
                 // The write is not recorded. If a read returns its value anyway, no recorded write explains it, and the check fails.
@@ -194,12 +194,12 @@ internal sealed class SimulatedClient
             _workload.Operations.Written(_number, _sentAt, request, result);
         }
 
-        _workload.Answered(result.Revision);
+        _workload.OnResponse(result.Revision);
         _seenRevision = Math.Max(_seenRevision, result.Revision);
         if (request.Kind == RequestKind.Coordinate)
         {
-            _workload.Invariants.Model.Answered(request, _committedAtBegin, result);
-            _workload.Coordination.Answered(_number, request, result);
+            _workload.Invariants.Model.OnResponse(request, _committedAtBegin, result);
+            _workload.Coordination.OnResponse(_number, request, result);
         }
         else if (request.Kind == RequestKind.Compact && result.Status is (KvStatus.Done or KvStatus.AlreadyCompacted or KvStatus.FutureRevision))
         {
@@ -254,14 +254,14 @@ internal sealed class SimulatedClient
     // A quarantined machine must not respond. A response is allowed if the quarantine was lifted while the request waited for the event loop.
     private void CheckMayRespond(SimulatedRequest request)
         => Require.That(!_isQuarantined || _machine!.Replica!.Status.Divergence is null,
-        $"{_machine!.Id} answers a request ({request.Kind}) that arrived while it was quarantined");
+        $"{_machine!.Id} serves a request ({request.Kind}) that arrived while it was quarantined");
 
     private void NoteUnknown(SimulatedRequest request)
     {
         _workload.Counts.WritesUnknown++;
         if (request.Kind == RequestKind.Coordinate)
         {
-            _workload.Coordination.Unanswered(_number, request);
+            _workload.Coordination.OnNoResponse(_number, request);
         }
 
         if (request.Kind == RequestKind.Write)

@@ -193,7 +193,7 @@ internal sealed class Workload
     }
 
     /// <summary>Records that a client has seen the given revision.</summary>
-    public void Answered(long revision) => _newestRevision = Math.Max(_newestRevision, revision);
+    public void OnResponse(long revision) => _newestRevision = Math.Max(_newestRevision, revision);
 
     /// <summary>Records a response that reports all revisions below the given revision as compacted.</summary>
     public void Compacted(long revision) => CompactedRevision = Math.Max(CompactedRevision, revision);
@@ -201,7 +201,7 @@ internal sealed class Workload
     /// <summary>Checks that a read cannot see revisions that were compacted before the read began.</summary>
     public static void CheckCompacted(KvView view, long compactedRevision)
         => Require.That(view.CompactedRevision >= compactedRevision,
-            $"revision {view.CompactedRevision} can still be read, although a compaction to {compactedRevision} had already been answered");
+            $"revision {view.CompactedRevision} can still be read, although a compaction to {compactedRevision} had already been acknowledged");
 
     /// <summary>Checks a key's value against earlier reads, at the given revision and at a random readable revision.</summary>
     public void Read(KvView view, string key, long revision)
@@ -223,7 +223,7 @@ internal sealed class Workload
         IReadOnlyList<string> violations = History.FindViolations();
         if (violations.Count > 0)
         {
-            throw new SimulationFailureException($"{violations.Count} answers contradict each other; the first: {violations[0]}");
+            throw new SimulationFailureException($"{violations.Count} responses contradict each other; the first: {violations[0]}");
         }
 
         Operations.Check();

@@ -168,9 +168,9 @@ internal sealed class DiskFault
         _world.Events.After(_random.Between(500_000, 9_000_000), () =>
         {
             _world.Coverage.Hit("disk full", machine.Disk.RefusedForSpace > refusedBefore ? 1 : 0);
-            _world.Coverage.Hit("log had no room", machine.Replica is { Status.HasLogSpace: false } ? 1 : 0);
+            _world.Coverage.Hit("log had no space", machine.Replica is { Status.HasLogSpace: false } ? 1 : 0);
             machine.Disk.CapacityBytes = long.MaxValue;
-            _world.Trace.Print($"{machine.Id}'s disk has room again");
+            _world.Trace.Print($"{machine.Id}'s disk has space again");
             RestartLater(machine);
         });
     }

@@ -55,7 +55,7 @@ internal sealed class MessageFault
         long term = Math.Max(1, replica.Core.Term + steps[isForeign ? _random.Below(steps.Length) : _random.Between(3, 4)]);
         PeerFrame frame = MessageEncoder.Encode(_world.Cluster, Draw(from, victim.Id, term), out PeerChannel channel);
         victim.Receive(from, channel, SimulatedNetwork.Flatten(frame));
-        _world.Coverage.Hit(isForeign ? "stranger sent a message" : "impossible term sent in a member's name");
+        _world.Coverage.Hit(isForeign ? "non-member sent a message" : "impossible term sent in a member's name");
     }
 
     private Message Draw(NodeId from, NodeId to, long term)

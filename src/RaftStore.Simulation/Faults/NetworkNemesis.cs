@@ -99,7 +99,7 @@ internal sealed class NetworkNemesis
             }
         }
 
-        string how = isDeaf && isMute ? "machine isolated" : isDeaf ? "machine deaf" : "machine mute";
+        string how = isDeaf && isMute ? "machine isolated" : isDeaf ? "machine could not receive" : "machine could not send";
         string effect = isDeaf && isMute ? "neither receives nor sends" : isDeaf ? "receives nothing" : "sends nothing";
         Raise(new Partition(directions), how, $"{alone} is cut off: it {effect}");
     }

@@ -89,9 +89,9 @@ internal sealed class StateFault
         if (replica.Status.Divergence is DivergenceReport report)
         {
             bool isWrong = _corruption.IsIn(replica.View);
-            _world.Coverage.Hit("false state found", isWrong ? 1 : 0);
+            _world.Coverage.Hit("corrupt state detected", isWrong ? 1 : 0);
             Require.That(isWrong || _corruption.HasSpread || !report.HasMajority || machine == _corruption.Victim,
-                $"{machine.Id} is right, but is quarantined because of a majority's report: {report}");
+                $"{machine.Id} has the correct state, but is quarantined because of a majority's report: {report}");
             _differsSinceUs.Remove(machine.Number);
             return;
         }

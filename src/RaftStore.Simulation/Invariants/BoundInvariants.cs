@@ -84,7 +84,7 @@ internal static class BoundInvariants
         Check(id, "waiting callers", input.Waiters, options.MaxWaiters);
         Check(id, "held bytes of commands", input.HeldBytes, options.MaxInputBytes);
         Check(id, "bytes of waiting frames", input.FrameBytes, InputQueue.MaxFrameBytes);
-        Check(id, "waiting questions", input.ControlRequests, InputQueue.MaxControlRequests);
+        Check(id, "waiting control requests", input.ControlRequests, InputQueue.MaxControlRequests);
         Require.That(input.Waiters == loop.Writes + loop.Reads,
             $"{id} counts {input.Waiters} waiting callers, but holds {loop.Writes} writes and {loop.Reads} reads");
         Require.That(loop.Writes > 0 || input.HeldBytes == 0, $"{id} holds {input.HeldBytes} bytes of commands, but no write waits");
@@ -93,7 +93,7 @@ internal static class BoundInvariants
     private static void CheckLoop(NodeId id, LoopLoad loop)
     {
         Check(id, "groups of confirmed reads", loop.ConfirmedGroups, ReadPath.MaxConfirmedGroups);
-        Check(id, "questions to other members", loop.PendingRpcs, PeerRpc.MaxPending);
+        Check(id, "requests to other members", loop.PendingRpcs, PeerRpc.MaxPending);
         Check(id, "senders of forwarded writes", loop.ForwardSenders, ForwardDeduplicator.MaxSenders);
         Check(id, "bytes waiting to be logged", loop.LogBytes, MaxLogBytes);
         Check(id, "messages waiting for the disk", loop.HeldMessages, HeldMessages.MaxCount);

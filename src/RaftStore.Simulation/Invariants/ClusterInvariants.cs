@@ -59,7 +59,7 @@ internal sealed class ClusterInvariants
         string? error = new FrameDecoder(_world.Cluster, to).TryDecode(from, channel, frame, out Message? message);
         Require.That(error is null, $"{from} sends {to} a frame that it cannot read: {error}");
         _world.Trace.Note(Crc32C.Compute(frame));
-        Coverage.Hit("answer to a forwarded write sent again", message is ForwardResponse && channel == PeerChannel.Control ? 1 : 0);
+        Coverage.Hit("response to a forwarded write sent again", message is ForwardResponse && channel == PeerChannel.Control ? 1 : 0);
         _messages.Sent(_world.Machine(from)!, message!);
         _reads.Sent(_world.Machine(from)!, message!);
         _resends.Sent(message!);
@@ -241,7 +241,7 @@ internal sealed class ClusterInvariants
     {
         _world.Trace.Print(now.Role switch
         {
-            RaftRole.PreCandidate => $"{machine.Id} hears no leader, and asks for pre-votes for term {now.Term + 1}",
+            RaftRole.PreCandidate => $"{machine.Id} has no leader, and requests pre-votes for term {now.Term + 1}",
             RaftRole.Candidate => $"{machine.Id} campaigns in term {now.Term}",
             RaftRole.Leader => $"{machine.Id} leads term {now.Term}",
             _ => $"{machine.Id} {(before == RaftRole.Leader ? "steps down" : "follows")} in term {now.Term}",

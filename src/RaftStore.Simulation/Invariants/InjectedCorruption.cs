@@ -59,9 +59,9 @@ internal sealed class InjectedCorruption(World world)
         if (machine != Victim && !HasSpread)
         {
             HasSpread = true;
-            Require.That(_hasLed, $"the false value of {Victim!.Id} is in the state of {machine.Id}, although it has not led");
-            world.Trace.Print($"{machine.Id} has received the false state in a snapshot");
-            world.Coverage.Hit("false state spread by a leader's snapshot");
+            Require.That(_hasLed, $"the corrupt value of {Victim!.Id} is in the state of {machine.Id}, although it has not led");
+            world.Trace.Print($"{machine.Id} has received the corrupt state in a snapshot");
+            world.Coverage.Hit("corrupt state spread by a leader's snapshot");
         }
 
         _hasLed |= machine.Replica.Core.Role == Raft.RaftRole.Leader;
@@ -76,8 +76,8 @@ internal sealed class InjectedCorruption(World world)
             return false;
         }
 
-        Require.That(_hasLed || IsIn(machine.Replica!.View), $"{machine.Id} answers {value}, which is false, although its state is right");
-        world.Coverage.Hit("false answer given before the state was found wrong");
+        Require.That(_hasLed || IsIn(machine.Replica!.View), $"{machine.Id} returns the corrupt value {value}, although its state is correct");
+        world.Coverage.Hit("corrupt value served before the corruption was detected");
         return true;
     }
 }

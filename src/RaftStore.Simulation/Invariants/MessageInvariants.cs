@@ -71,7 +71,7 @@ internal sealed class MessageInvariants(ClusterInvariants invariants)
     private static void NotForRemoved(SimulatedMachine sender, NodeId candidate)
         => Require.That(
             !sender.Replica!.Status.AppliedConfiguration.WasRemoved(candidate),
-            $"{sender.Id} answers the campaign of {candidate}, although it applied the entry that removed {candidate}");
+            $"{sender.Id} responds to the campaign of {candidate}, although it applied the entry that removed {candidate}");
 
     // I6, for durable images: a vote that was sent stays on disk until the term changes, and every vote on disk was requested by its candidate.
     private void StartedWithVote(SimulatedMachine machine, HardState found)

@@ -13,8 +13,8 @@ internal sealed class ModelInvariants(ClusterInvariants invariants)
     private readonly ModelStore _store = new(invariants.Coverage);
 
     // For each log index: the command's checksum, its response, and the highest revision that may have been dropped.
-    private readonly List<(uint Crc, ModelResult Answer, long Droppable)> _entries = [default];
-    private readonly List<(SimulatedRequest Request, long After, ModelResult Answer)> _responses = [];
+    private readonly List<(uint Crc, ModelResult Response, long Droppable)> _entries = [default];
+    private readonly List<(SimulatedRequest Request, long After, ModelResult Response)> _responses = [];
     private long _droppable;
 
     /// <summary>The last entry that is known to be committed.</summary>
@@ -72,7 +72,7 @@ internal sealed class ModelInvariants(ClusterInvariants invariants)
 
     /// <summary>Keeps a response for <see cref="CheckResponses"/>. If the leader crashed while responding, the model may not have the entry yet.</summary>
     /// <param name="after">The value of <see cref="Index"/> when the request was sent.</param>
-    public void Answered(SimulatedRequest request, long after, KvResult result)
+    public void OnResponse(SimulatedRequest request, long after, KvResult result)
     {
         KvResult told = CommandLayout.TryRead(request.Command, out RenewLeasesCommand _) ? result.Parts[0] : result;
         _responses.Add((request, after, new ModelResult(told.Status, told.Revision, told.Version, told.Lease?.Id ?? 0)));
@@ -84,11 +84,11 @@ internal sealed class ModelInvariants(ClusterInvariants invariants)
         foreach ((SimulatedRequest request, long after, ModelResult response) in _responses)
         {
             uint crc = Crc32C.Compute(request.Command);
-            Require.That(_entries.FindIndex((int)after + 1, entry => entry.Crc == crc && entry.Answer == response) > 0,
-                $"'{request.Value}', sent after entry {after}, got an answer that the model never gave: {response}");
+            Require.That(_entries.FindIndex((int)after + 1, entry => entry.Crc == crc && entry.Response == response) > 0,
+                $"'{request.Value}', sent after entry {after}, got a response that the model never gave: {response}");
         }
 
-        invariants.Coverage.Hit("answer compared with the model", _responses.Count);
+        invariants.Coverage.Hit("response compared with the model", _responses.Count);
     }
 
     private ModelResult Apply(Entry entry, long timeMs)

@@ -47,12 +47,12 @@ internal sealed class ReadInvariants
     {
         Require.That(
             response.Index >= asked.Committed,
-            $"{leader.Id} answers a read of {response.To} with index {response.Index}, although {asked.Committed} was committed when it was asked");
+            $"{leader.Id} responds to a read of {response.To} with index {response.Index}, although {asked.Committed} was committed when it was asked");
         Configuration configuration = leader.Replica!.Core.Configuration;
         bool isConfirmed = HasMajority(configuration.VoterIds, response, asked.Message)
             && (!configuration.IsJoint || HasMajority(configuration.OutgoingIds, response, asked.Message));
         Require.That(isConfirmed,
-            $"{leader.Id} answers a read of {response.To} in term {response.Term} before a majority has confirmed it after the read began");
+            $"{leader.Id} responds to a read of {response.To} in term {response.Term} before a majority has confirmed it after the read began");
     }
 
     private bool HasMajority(ImmutableArray<NodeId> voters, ReadIndexResponse response, long askedAt)

@@ -63,10 +63,10 @@ internal sealed class JoiningNode
         MembershipChange change = present is not null && (members.IsLearner(present.Id) || present.Instance == instance)
             ? new UpdateMember(present.Id, _machine.Address, null, instance)
             : new AddLearner(_machine.Name, _machine.Address, string.Empty, _autoPromote, _replaces, instance);
-        _membership.Run(AdminOperation.Change(asked, change, TimeoutMs, outcome => Answered(change, outcome)));
+        _membership.Run(AdminOperation.Change(asked, change, TimeoutMs, outcome => OnResponse(change, outcome)));
     }
 
-    private void Answered(MembershipChange change, AdminOutcome outcome)
+    private void OnResponse(MembershipChange change, AdminOutcome outcome)
     {
         _invariants.Told(change, outcome);
         _world.Trace.Print(

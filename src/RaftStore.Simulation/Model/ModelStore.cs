@@ -40,11 +40,11 @@ internal sealed class ModelStore(Coverage coverage)
     private ModelResult Apply(ReadOnlySpan<byte> command) => command[0] switch
     {
         KvTransaction.Kind => Transact(command),
-        RangeQueryCodec.Kind => Answer(),
+        RangeQueryCodec.Kind => Result(),
         _ when CommandLayout.TryRead(command, out PutCommand put) => Put(put),
         _ when CommandLayout.TryRead(command, out DeleteCommand delete) => Delete(KeyRange.Only(delete.Key.ToArray())),
         _ when CommandLayout.TryRead(command, out DeleteRangeCommand delete) => Delete(delete.Range),
-        _ when CommandLayout.TryRead(command, out GrantLeaseCommand grant) => Answer(lease: Grant(grant.TtlMs)),
+        _ when CommandLayout.TryRead(command, out GrantLeaseCommand grant) => Result(lease: Grant(grant.TtlMs)),
         _ when CommandLayout.TryRead(command, out RenewLeasesCommand renew) => Renew(renew.Ids.Single()),
         _ when CommandLayout.TryRead(command, out RevokeLeaseCommand revoke) => End(revoke.Id, hasExpired: false),
         _ when CommandLayout.TryRead(command, out ExpireLeasesCommand expire) => Expire(expire),
@@ -52,16 +52,16 @@ internal sealed class ModelStore(Coverage coverage)
         _ when CommandLayout.TryRead(command, out UpgradeRulesCommand upgrade) => Upgrade(upgrade.Version),
         _ when CommandLayout.TryRead(command, out IdempotentCommand once) => Once(once),
         _ when CommandLayout.TryRead(command, out FencedCommand fenced)
-            => Claims.Count > 0 && Claims[0].Token == fenced.Token ? Apply(fenced.Inner) : Answer(KvStatus.FenceFailed),
+            => Claims.Count > 0 && Claims[0].Token == fenced.Token ? Apply(fenced.Inner) : Result(KvStatus.FenceFailed),
         _ => throw new SimulationFailureException($"the model does not know commands of kind {command[0]}"),
     };
 
-    private ModelResult Answer(KvStatus status = KvStatus.Done, long version = 0, long lease = 0) => new(status, Keys.Revision, version, lease);
+    private ModelResult Result(KvStatus status = KvStatus.Done, long version = 0, long lease = 0) => new(status, Keys.Revision, version, lease);
 
     private ModelResult Upgrade(RulesVersion rules)
     {
         Keys.Rules = rules > Keys.Rules ? rules : Keys.Rules;
-        return Answer();
+        return Result();
     }
 
     private KvStatus? RefusalOf(PutCommand put) => put switch
@@ -76,7 +76,7 @@ internal sealed class ModelStore(Coverage coverage)
     {
         if (RefusalOf(put) is { } refusal)
         {
-            return Answer(refusal);
+            return Result(refusal);
         }
 
         KvItem was = Keys.Find(put.Key).GetValueOrDefault();
@@ -86,7 +86,7 @@ internal sealed class ModelStore(Coverage coverage)
             DropOwnLease(was);
         }
 
-        return Answer(version: Keys.Put(put.Key, put.KeepsValue ? was.Value.Span : put.Value, lease));
+        return Result(version: Keys.Put(put.Key, put.KeepsValue ? was.Value.Span : put.Value, lease));
     }
 
     private ModelResult Delete(KeyRange range)
@@ -97,7 +97,7 @@ internal sealed class ModelStore(Coverage coverage)
             DropOwnLease(item);
         }
 
-        return Answer();
+        return Result();
     }
 
     private void DropOwnLease(KvItem item)
@@ -118,13 +118,13 @@ internal sealed class ModelStore(Coverage coverage)
             if (CommandLayout.TryRead(operation.Span, out PutCommand put) && RefusalOf(put) is { } refusal)
             {
                 coverage.Hit("transaction refused as a whole");
-                return Answer(refusal);
+                return Result(refusal);
             }
         }
 
         operations.ForEach(operation => Apply(operation.Span));
         coverage.Hit(holds ? "transaction took its first branch" : "transaction took its second branch");
-        return Answer(holds ? KvStatus.Done : KvStatus.ComparisonFailed);
+        return Result(holds ? KvStatus.Done : KvStatus.ComparisonFailed);
     }
 
     private IEnumerable<ReadOnlyMemory<byte>> Choose(TransactionPlan plan)
@@ -147,11 +147,11 @@ internal sealed class ModelStore(Coverage coverage)
     {
         if (!Leases.TryGetValue(id, out ModelLease? lease))
         {
-            return Answer(KvStatus.LeaseNotFound);
+            return Result(KvStatus.LeaseNotFound);
         }
 
         Leases[id] = lease with { EndMs = Keys.NowMs + lease.TtlMs };
-        return Answer(lease: id);
+        return Result(lease: id);
     }
 
     private ModelResult End(long id, bool hasExpired)
@@ -164,7 +164,7 @@ internal sealed class ModelStore(Coverage coverage)
             coverage.Hit("lock passed to the next in its queue");
         }
 
-        return Answer(Leases.Remove(id) ? KvStatus.Done : KvStatus.LeaseNotFound);
+        return Result(Leases.Remove(id) ? KvStatus.Done : KvStatus.LeaseNotFound);
     }
 
     private ModelResult Expire(ExpireLeasesCommand expire)
@@ -181,13 +181,13 @@ internal sealed class ModelStore(Coverage coverage)
             End(first.Id, hasExpired: true);
         }
 
-        return Answer();
+        return Result();
     }
 
     private ModelResult Acquire(long ttlMs)
     {
         Claims.Add((Grant(ttlMs), Claims.Count == 0 ? Keys.TakeRevision() : 0));
-        return Answer(version: Claims[^1].Token, lease: Claims[^1].Lease);
+        return Result(version: Claims[^1].Token, lease: Claims[^1].Lease);
     }
 
     // The model never expires remembered results, because a run is shorter than their lifetime.
@@ -199,7 +199,7 @@ internal sealed class ModelStore(Coverage coverage)
             _remembered.Add(once.Key, Apply(once.Inner));
         }
 
-        return _remembered.GetValueOrDefault(once.Key, Answer(KvStatus.SessionExpired));
+        return _remembered.GetValueOrDefault(once.Key, Result(KvStatus.SessionExpired));
     }
 
     /// <returns>False if the session has ended, or its client has already acknowledged this sequence number.</returns>

@@ -17,25 +17,25 @@ public static class LeaseModel
     {
         long safeUntilUs = lease.SafeUntilUs();
         bool hadKeys = false;
-        Exchange? end = null;
-        foreach (Exchange exchange in lease.Exchanges.Where(exchange => exchange.Outcome is ExchangeOutcome.Done or ExchangeOutcome.Gone))
+        Call? end = null;
+        foreach (Call call in lease.Calls.Where(call => call.Outcome is CallOutcome.Done or CallOutcome.Gone))
         {
-            if (exchange.Keys is not (0 or Keys))
+            if (call.Keys is not (0 or Keys))
             {
-                return new RuleViolation(subject, "had only some of its keys", Invariant($"{exchange} found {exchange.Keys} of {Keys}"));
+                return new RuleViolation(subject, "had only some of its keys", Invariant($"{call} found {call.Keys} of {Keys}"));
             }
 
-            bool isAlive = exchange.IsDone && (exchange.Kind != ExchangeKind.Read || exchange.Keys > 0);
+            bool isAlive = call.IsDone && (call.Kind != CallKind.Read || call.Keys > 0);
             if (isAlive && end is not null)
             {
-                return new RuleViolation(subject, "came back", $"it was gone after {end}, but {exchange} found it");
+                return new RuleViolation(subject, "came back", $"it was gone after {end}, but {call} found it");
             }
 
             // An empty list proves nothing until the keys are known to have been written.
-            hadKeys |= isAlive && exchange.Kind is ExchangeKind.Write or ExchangeKind.Read;
-            if (exchange.Outcome == ExchangeOutcome.Gone || exchange.Kind == ExchangeKind.Release || (hadKeys && !isAlive))
+            hadKeys |= isAlive && call.Kind is CallKind.Write or CallKind.Read;
+            if (call.Outcome == CallOutcome.Gone || call.Kind == CallKind.Release || (hadKeys && !isAlive))
             {
-                end ??= exchange;
+                end ??= call;
             }
         }
 

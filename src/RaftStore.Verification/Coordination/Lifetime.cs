@@ -2,15 +2,15 @@ namespace RaftStore.Verification.Coordination;
 
 /// <summary>The life of one lease, one session or one hold on a lock, as seen by the client that owns it.</summary>
 /// <param name="TtlUs">The lease's time to live, in microseconds.</param>
-/// <param name="Exchanges">The acknowledged grant, then all other requests. Each request was sent after the previous request completed or was
+/// <param name="Calls">The acknowledged grant, then all other requests. Each request was sent after the previous request completed or was
 /// abandoned.</param>
-public sealed record Lifetime(long TtlUs, IReadOnlyList<Exchange> Exchanges)
+public sealed record Lifetime(long TtlUs, IReadOnlyList<Call> Calls)
 {
     /// <summary>Cluster time moves in ticks of 10 ms, which is 1 % of the shortest lease, and a node's clock may run faster than the clients'.</summary>
     private const int ClockErrorPercent = 5;
 
     /// <summary>The request that granted the lease, the session or the lock.</summary>
-    public Exchange Grant => Exchanges[0];
+    public Call Grant => Calls[0];
 
     /// <summary>The part of the time to live that a client can rely on.</summary>
     internal long SafeTtlUs => TtlUs * (100 - ClockErrorPercent) / 100;
@@ -19,7 +19,7 @@ public sealed record Lifetime(long TtlUs, IReadOnlyList<Exchange> Exchanges)
     /// <remarks>A renewal counts from the time it was sent, and only if it was acknowledged. A release counts from the time it was sent, unless it was refused.
     /// So a slow client, node or network can only make this time earlier.</remarks>
     internal long SafeUntilUs() => Math.Min(
-        Exchanges.Last(exchange => exchange is { Kind: ExchangeKind.Grant or ExchangeKind.Renewal, IsDone: true }).SentUs + SafeTtlUs,
-        Exchanges.FirstOrDefault(exchange => exchange is { Kind: ExchangeKind.Release, Outcome: ExchangeOutcome.Done or ExchangeOutcome.Unknown })?.SentUs
+        Calls.Last(call => call is { Kind: CallKind.Grant or CallKind.Renewal, IsDone: true }).SentUs + SafeTtlUs,
+        Calls.FirstOrDefault(call => call is { Kind: CallKind.Release, Outcome: CallOutcome.Done or CallOutcome.Unknown })?.SentUs
             ?? long.MaxValue);
 }

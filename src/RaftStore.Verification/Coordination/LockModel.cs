@@ -15,7 +15,7 @@ public static class LockModel
         ILookup<long, long> revisions = byToken.SelectMany(AppliedWrites).ToLookup(write => write.Token, write => write.Revision);
 
         // Among the grants with a higher token, Next has the lowest token and First completed first.
-        (Exchange Next, Exchange First)? later = null;
+        (Call Next, Call First)? later = null;
         foreach (Lifetime hold in byToken)
         {
             RuleViolation? violation = later is var (next, first) ? Compare(hold, revisions[TokenOf(hold)].DefaultIfEmpty().Max(), next, first) : null;
@@ -28,7 +28,7 @@ public static class LockModel
         }
     }
 
-    private static RuleViolation? Compare(Lifetime hold, long lastWriteRevision, Exchange next, Exchange first)
+    private static RuleViolation? Compare(Lifetime hold, long lastWriteRevision, Call next, Call first)
     {
         string subject = SubjectOf(hold);
         if (next.Revision == TokenOf(hold))
@@ -48,7 +48,7 @@ public static class LockModel
                 Invariant($"it wrote revision {lastWriteRevision}, but {next} got token {next.Revision}"));
         }
 
-        long heldUntilUs = Math.Max(hold.SafeUntilUs(), hold.Exchanges.Last(exchange => exchange.IsDone).SentUs);
+        long heldUntilUs = Math.Max(hold.SafeUntilUs(), hold.Calls.Last(call => call.IsDone).SentUs);
         return first.CompletedUs >= heldUntilUs ? null : new RuleViolation(
             subject, "overlapped another holder", Invariant($"it held the lock until {heldUntilUs / 1e6:0.000} s, but {first} got token {first.Revision}"));
     }
@@ -56,7 +56,7 @@ public static class LockModel
     /// <summary>The acknowledged writes and the writes they replaced. A replaced write is included even if its own response was lost or wrong.</summary>
     private static IEnumerable<(long Token, long Revision)> AppliedWrites(Lifetime hold)
     {
-        foreach (Exchange write in hold.Exchanges.Where(exchange => exchange is { Kind: ExchangeKind.Write, IsDone: true }))
+        foreach (Call write in hold.Calls.Where(call => call is { Kind: CallKind.Write, IsDone: true }))
         {
             yield return (TokenOf(hold), write.Revision);
             if (write.Replaced is { } replaced)

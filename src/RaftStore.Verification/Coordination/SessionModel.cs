@@ -14,35 +14,35 @@ public static class SessionModel
     {
         string subject = Invariant($"session {session.Grant.Lease}");
         Dictionary<long, long> firstSentUs = new() { [0] = session.Grant.SentUs };
-        Dictionary<long, Exchange> responses = [];
+        Dictionary<long, Call> responses = [];
         long newest = 0;
-        foreach (Exchange exchange in session.Exchanges)
+        foreach (Call call in session.Calls)
         {
-            long sequence = exchange.Sequence;
-            firstSentUs.TryAdd(sequence, exchange.SentUs);
+            long sequence = call.Sequence;
+            firstSentUs.TryAdd(sequence, call.SentUs);
             newest = Math.Max(newest, sequence);
-            switch (exchange.Kind, exchange.Outcome)
+            switch (call.Kind, call.Outcome)
             {
-                case (ExchangeKind.Write, ExchangeOutcome.Done)
-                    when responses.TryGetValue(sequence, out Exchange? first) && (first.Revision, first.Version) != (exchange.Revision, exchange.Version):
-                    return new RuleViolation(subject, "gave two answers", Invariant($"for number {sequence}, {Answer(first)}, but {Answer(exchange)}"));
-                case (ExchangeKind.Write, ExchangeOutcome.Done) when exchange.Version != sequence:
-                case (ExchangeKind.Read, ExchangeOutcome.Done) when exchange.Version < responses.Count || exchange.Version > newest:
+                case (CallKind.Write, CallOutcome.Done)
+                    when responses.TryGetValue(sequence, out Call? first) && (first.Revision, first.Version) != (call.Revision, call.Version):
+                    return new RuleViolation(subject, "gave different responses", Invariant($"for number {sequence}, {Describe(first)}, but {Describe(call)}"));
+                case (CallKind.Write, CallOutcome.Done) when call.Version != sequence:
+                case (CallKind.Read, CallOutcome.Done) when call.Version < responses.Count || call.Version > newest:
                     return new RuleViolation(subject, "did not apply each write once",
-                        Invariant($"after write {newest}, {exchange} got version {exchange.Version}"));
-                case (ExchangeKind.Write, ExchangeOutcome.Done):
-                    responses.TryAdd(sequence, exchange);
+                        Invariant($"after write {newest}, {call} got version {call.Version}"));
+                case (CallKind.Write, CallOutcome.Done):
+                    responses.TryAdd(sequence, call);
                     break;
 
                 // The previous write renewed the session, and the cluster keeps the result until the session expires.
-                case (ExchangeKind.Write, ExchangeOutcome.Gone)
-                    when sequence > newest - ResultsKept && exchange.CompletedUs < firstSentUs[sequence - 1] + session.SafeTtlUs:
-                    return new RuleViolation(subject, "was forgotten early", Invariant($"for number {sequence}, {exchange} got session-expired"));
+                case (CallKind.Write, CallOutcome.Gone)
+                    when sequence > newest - ResultsKept && call.CompletedUs < firstSentUs[sequence - 1] + session.SafeTtlUs:
+                    return new RuleViolation(subject, "was forgotten early", Invariant($"for number {sequence}, {call} got session-expired"));
             }
         }
 
         return null;
     }
 
-    private static string Answer(Exchange write) => Invariant($"{write} got revision {write.Revision} and version {write.Version}");
+    private static string Describe(Call write) => Invariant($"{write} got revision {write.Revision} and version {write.Version}");
 }

@@ -87,7 +87,7 @@ internal static class KeyEvents
         contradiction = null;
         if (condition.IsNone)
         {
-            contradiction = operation.Kind == OperationKind.Put ? "an unconditional put was answered as if it had changed nothing" : null;
+            contradiction = operation.Kind == OperationKind.Put ? "an unconditional put was reported to have changed nothing" : null;
             return blank with { Requirement = Requirement.Absent };
         }
 
@@ -97,7 +97,7 @@ internal static class KeyEvents
         {
             contradiction = current == 0
                 ? "the write was refused because the key exists, but the refusal says that it does not"
-                : $"the write was refused, although the refusal names the very state it asked for (revision {current})";
+                : $"the write was refused, although the refusal reports the state that the condition required (revision {current})";
             return null;
         }
 

@@ -84,7 +84,7 @@ internal sealed class KeyFacts
         if (!_writers.TryGetValue(value, out KeyEvent? writer))
         {
             Contradict(_refused.TryGetValue(value, out Operation? refused)
-                ? new Contradiction($"'{Short(Key)}' held '{Short(value)}', the value of a write that was answered as not applied", refused, by)
+                ? new Contradiction($"'{Short(Key)}' held '{Short(value)}', the value of a write that was reported as not applied", refused, by)
                 : new Contradiction($"'{Short(Key)}' held '{Short(value)}', which no write explains", by));
             return;
         }
@@ -106,7 +106,7 @@ internal sealed class KeyFacts
             if (writer.Floor.Revision >= modRevision)
             {
                 Contradict(new Contradiction(
-                    $"'{Short(value)}' was written at revision {modRevision}, although revision {writer.Floor.Revision} had been answered before "
+                    $"'{Short(value)}' was written at revision {modRevision}, although revision {writer.Floor.Revision} had been returned before "
                     + $"that write began", writer.Floor.By!, writer.Source, by));
             }
         }
@@ -171,15 +171,15 @@ internal sealed class KeyFacts
         if (!_revisions.TryAdd(value, (revision, by)) && _revisions[value].Revision != revision)
         {
             Contradict(new Contradiction(
-                $"the answers say that '{Short(value)}' was written to '{Short(Key)}' at revision {_revisions[value].Revision} and at revision "
-                + $"{revision}: it took effect twice, or one answer is wrong", _revisions[value].By, by));
+                $"the responses say that '{Short(value)}' was written to '{Short(Key)}' at revision {_revisions[value].Revision} and at revision "
+                + $"{revision}: it took effect twice, or one response is wrong", _revisions[value].By, by));
         }
 
         if (!_values.TryAdd(revision, value) && _values[revision] != value)
         {
             string other = _values[revision];
             Contradict(new Contradiction(
-                $"the answers say that revision {revision} of '{Short(Key)}' wrote both '{Short(other)}' and '{Short(value)}'",
+                $"the responses say that revision {revision} of '{Short(Key)}' wrote both '{Short(other)}' and '{Short(value)}'",
                 _revisions[other].By, by));
         }
     }

@@ -21,7 +21,7 @@ public static class HistoryPage
         {
             html.Append(CultureInfo.InvariantCulture, $"<section><h2>{Html.Escape(violation.Title)}</h2>\n");
             html.Append(violation.IsShortest
-                ? "<p class=\"soft\">The fault needs every one of the marked operations.</p>\n"
+                ? "<p class=\"soft\">The violation needs every one of the marked operations.</p>\n"
                 : "<p class=\"soft\">There was no time to shorten this fully: some of the marked operations may not matter.</p>\n");
             html.Append("<div class=\"scroll\">").Append(HistoryDrawing.Svg(violation, history, unitsPerSecond)).Append("</div>\n").Append(Legend);
             int told = Math.Min(violation.Piece.Count, MaxDescribed);
@@ -79,7 +79,7 @@ public static class HistoryPage
         """;
 
     private const string Legend = """
-        <div class="legend"><span><i style="background:var(--ok)"></i>answered</span><span><i style="background:var(--refused)"></i>refused by its condition, or nothing to delete</span>
+        <div class="legend"><span><i style="background:var(--ok)"></i>succeeded</span><span><i style="background:var(--refused)"></i>refused by its condition, or nothing to delete</span>
         <span><i style="background:var(--unknown)"></i>outcome unknown</span><span><i style="border:2px solid var(--bad)"></i>no order explains these; the rest happened around them</span></div>
         """;
 }

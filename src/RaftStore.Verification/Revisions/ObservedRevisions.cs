@@ -8,26 +8,26 @@ namespace RaftStore.Verification.Revisions;
 /// response's revision or a higher one, and a write creates a higher revision.</remarks>
 internal sealed class ObservedRevisions
 {
-    private readonly Operation[] _answered;
+    private readonly Operation[] _completed;
     private readonly long[] _times;
     private readonly int[] _highest;
     private readonly long[] _revisions;
 
     public ObservedRevisions(IEnumerable<Operation> history)
     {
-        _answered = [.. history.Where(operation => operation.Outcome == OperationOutcome.Ok && HighestRevision(operation) >= 0)
+        _completed = [.. history.Where(operation => operation.Outcome == OperationOutcome.Ok && HighestRevision(operation) >= 0)
             .OrderBy(operation => operation.CompletedAt)];
-        _times = [.. _answered.Select(operation => operation.CompletedAt)];
-        _revisions = [.. _answered.Select(HighestRevision)];
-        _highest = new int[_answered.Length];
-        for (int i = 1; i < _answered.Length; i++)
+        _times = [.. _completed.Select(operation => operation.CompletedAt)];
+        _revisions = [.. _completed.Select(HighestRevision)];
+        _highest = new int[_completed.Length];
+        for (int i = 1; i < _completed.Length; i++)
         {
             _highest[i] = _revisions[i] > _revisions[_highest[i - 1]] ? i : _highest[i - 1];
         }
     }
 
     /// <summary>The highest revision in any response before a given time.</summary>
-    public Floor Before(long time) => IndexBefore(time) is int index && index >= 0 ? new Floor(_revisions[index], _answered[index]) : Floor.None;
+    public Floor Before(long time) => IndexBefore(time) is int index && index >= 0 ? new Floor(_revisions[index], _completed[index]) : Floor.None;
 
     /// <summary>Finds impossible revisions and stale responses. A response is stale if a client had seen a higher revision before the request was
     /// sent.</summary>
@@ -41,9 +41,9 @@ internal sealed class ObservedRevisions
             {
                 yield return new Contradiction(
                     operation.IsWrite && operation.Changed
-                        ? $"a write got revision {operation.Revision}, although revision {before} had been answered before it began"
-                        : $"an answer was at revision {operation.Revision}, although revision {before} had been answered before the request was sent",
-                    _answered[index],
+                        ? $"a write got revision {operation.Revision}, although revision {before} had been returned before it began"
+                        : $"a response was at revision {operation.Revision}, although revision {before} had been returned before the request was sent",
+                    _completed[index],
                     operation);
             }
 
@@ -75,7 +75,7 @@ internal sealed class ObservedRevisions
 
         long at = operation.AtRevision >= 0 ? operation.AtRevision : operation.Revision;
         long shown = operation.Items.Select(item => item.ModRevision).Append(operation.Changed ? -1 : operation.ModRevision).Max();
-        return shown > at ? $"an answer at revision {at} shows something written later, at revision {shown}" : null;
+        return shown > at ? $"a response at revision {at} shows something written later, at revision {shown}" : null;
     }
 
     private int IndexBefore(long time)

@@ -37,7 +37,7 @@ internal static class BenchCommand
             "raftstore; etcd: over gRPC, by default at 127.0.0.1:2379; null: an empty endpoint, by default at 127.0.0.1:7480.");
         Option<string?> pids = Option<string?>("--pids", "PID,…", null, "Server processes on this machine. Prints the CPU time they use per operation.");
         Option<int> seed = Option("--seed", "N", 1, "The seed for the keys and values.");
-        Option<int?> threads = Option<int?>("--threads", "N", null, "The most threads that the load generator may use. Default: about one per core.");
+        Option<int?> threads = Option<int?>("--threads", "N", null, "The thread limit of the load generator. Default: about one per core.");
         var command = new Command("bench", "Measures throughput and latency. A narrow terminal gets fewer columns; -o json has everything. "
             + $"Its keys begin with {RequestSource.KeyPrefix}; remove them with kvctl del --prefix {RequestSource.KeyPrefix}")
         {

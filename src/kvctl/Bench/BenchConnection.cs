@@ -10,7 +10,7 @@ namespace RaftStore.Kvctl.Bench;
 internal abstract class BenchConnection : IDisposable
 {
     /// <summary>The error of a request that was still running when the run ended.</summary>
-    protected const string NoResponse = "no answer";
+    protected const string NoResponse = "no response";
 
     /// <summary>The backoff before an unreachable server is tried again.</summary>
     protected static readonly TimeSpan Backoff = TimeSpan.FromMilliseconds(100);
@@ -114,7 +114,7 @@ internal abstract class BenchConnection : IDisposable
                 {
                     OperationCanceledException => NoResponse,
                     HttpRequestException { HttpRequestError: HttpRequestError.InvalidResponse or HttpRequestError.ConfigurationLimitExceeded } =>
-                        "malformed answer",
+                        "malformed response",
                     _ => "connection closed",
                 };
             }

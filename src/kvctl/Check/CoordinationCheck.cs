@@ -40,7 +40,7 @@ internal sealed class CoordinationCheck
         Lifetime[] holds = LifetimesOf<LockWorker>();
         IEnumerable<RuleViolation> violations = leases.Select(LeaseModel.Check).Concat(sessions.Select(SessionModel.Check)).OfType<RuleViolation>()
             .Concat(LockModel.Check(holds).Reverse());
-        IGrouping<long, Exchange>[] tries = [.. sessions.SelectMany(session => Writes(session).GroupBy(write => write.Sequence))
+        IGrouping<long, Call>[] tries = [.. sessions.SelectMany(session => Writes(session).GroupBy(write => write.Sequence))
             .Where(same => same.Any(write => write.IsDone))];
         (string Name, int Count)[] kinds = [("leases", leases.Length), ("sessions", tries.Length), ("locks", holds.Length)];
         return new CoordinationResult(
@@ -50,19 +50,19 @@ internal sealed class CoordinationCheck
                 ("leasesExpired", "leases that expired", leases.Count(HasExpired)),
                 ("sessionWrites", "session writes", tries.Length),
                 ("sessionWritesRetried", "session writes retried after no response",
-                    tries.Count(same => same.TakeWhile(write => !write.IsDone).Any(write => write.Outcome == ExchangeOutcome.Unknown))),
+                    tries.Count(same => same.TakeWhile(write => !write.IsDone).Any(write => write.Outcome == CallOutcome.Unknown))),
                 ("lockGrants", "lock grants", holds.Length),
                 ("fencedWrites", "fenced writes applied", holds.SelectMany(Writes).Count(write => write.IsDone)),
-                ("fencedWritesRefused", "fenced writes refused", holds.SelectMany(Writes).Count(write => write.Outcome == ExchangeOutcome.Gone)),
+                ("fencedWritesRefused", "fenced writes refused", holds.SelectMany(Writes).Count(write => write.Outcome == CallOutcome.Gone)),
             ],
             [.. kinds.Where(kind => kind.Count == 0).Select(kind => kind.Name)]);
     }
 
     private static bool HasExpired(Lifetime lease) =>
-        lease.Exchanges.FirstOrDefault(exchange => exchange.Kind == ExchangeKind.Release || exchange.Outcome == ExchangeOutcome.Gone)
-            is { Outcome: ExchangeOutcome.Gone };
+        lease.Calls.FirstOrDefault(call => call.Kind == CallKind.Release || call.Outcome == CallOutcome.Gone)
+            is { Outcome: CallOutcome.Gone };
 
-    private static IEnumerable<Exchange> Writes(Lifetime lifetime) => lifetime.Exchanges.Where(exchange => exchange.Kind == ExchangeKind.Write);
+    private static IEnumerable<Call> Writes(Lifetime lifetime) => lifetime.Calls.Where(call => call.Kind == CallKind.Write);
 
     private Lifetime[] LifetimesOf<T>() where T : CoordinationWorker => [.. _clients.OfType<T>().SelectMany(client => client.Lifetimes)];
 }

@@ -39,22 +39,22 @@ internal abstract class CoordinationWorker(CheckLoad load, int seed)
     protected abstract Task UseOneAsync(CancellationToken stop);
 
     /// <summary>Records a grant, and returns the list for the requests that follow it.</summary>
-    protected List<Exchange> Begin(Exchange grant, long ttlMs)
+    protected List<Call> Begin(Call grant, long ttlMs)
     {
-        List<Exchange> exchanges = [grant];
-        Lifetimes.Add(new Lifetime(ttlMs * 1000, exchanges));
+        List<Call> calls = [grant];
+        Lifetimes.Add(new Lifetime(ttlMs * 1000, calls));
         OpenLease = grant.Lease;
-        return exchanges;
+        return calls;
     }
 
-    protected Task<Exchange> RenewAsync(long lease, CancellationToken stop) =>
-        SendAsync(new(ExchangeKind.Renewal, HttpMethod.Post, $"/v1/leases/{lease}/keepalive") { GoneErrors = ["lease-not-found"] }, stop);
+    protected Task<Call> RenewAsync(long lease, CancellationToken stop) =>
+        SendAsync(new(CallKind.Renewal, HttpMethod.Post, $"/v1/leases/{lease}/keepalive") { GoneErrors = ["lease-not-found"] }, stop);
 
     protected static long IdOf(JsonElement json, string name) => long.Parse(json.GetProperty(name).ToString(), CultureInfo.InvariantCulture);
 
     /// <summary>Sends a request once. A request in flight is not cancelled when the run stops.</summary>
     /// <exception cref="OperationCanceledException">The run is over, and nothing was sent.</exception>
-    protected async Task<Exchange> SendAsync(Request request, CancellationToken stop)
+    protected async Task<Call> SendAsync(Request request, CancellationToken stop)
     {
         await Task.Delay(RequestDelay, stop);
         if (!await load.TakeTurnAsync(stop))
@@ -74,12 +74,12 @@ internal abstract class CoordinationWorker(CheckLoad load, int seed)
         NodeConnection node = NextNode();
         long sentUs = load.NowUs;
         (bool IsOk, byte[] Body)? response = await node.SendAsync(message);
-        Exchange unknown = new(request.Kind, ExchangeOutcome.Unknown, node.Node.Name, SentUs: sentUs, CompletedUs: load.NowUs);
+        Call unknown = new(request.Kind, CallOutcome.Unknown, node.Node.Name, SentUs: sentUs, CompletedUs: load.NowUs);
         try
         {
             return response switch
             {
-                (true, var body) => request.Read(unknown with { Outcome = ExchangeOutcome.Done }, JsonElement.Parse(body)),
+                (true, var body) => request.Read(unknown with { Outcome = CallOutcome.Done }, JsonElement.Parse(body)),
                 (false, var body) => unknown with { Outcome = OutcomeOf(request, JsonElement.Parse(body)) },
                 null => unknown,
             };
@@ -92,10 +92,10 @@ internal abstract class CoordinationWorker(CheckLoad load, int seed)
         }
     }
 
-    private static ExchangeOutcome OutcomeOf(Request request, JsonElement problem) =>
-        request.GoneErrors.Any(name => problem.GetProperty("type").ValueEquals("urn:raftstore:error:" + name)) ? ExchangeOutcome.Gone
-        : problem.TryGetProperty("outcome", out JsonElement outcome) && outcome.ValueEquals("not-applied") ? ExchangeOutcome.NotApplied
-        : ExchangeOutcome.Unknown;
+    private static CallOutcome OutcomeOf(Request request, JsonElement problem) =>
+        request.GoneErrors.Any(name => problem.GetProperty("type").ValueEquals("urn:raftstore:error:" + name)) ? CallOutcome.Gone
+        : problem.TryGetProperty("outcome", out JsonElement outcome) && outcome.ValueEquals("not-applied") ? CallOutcome.NotApplied
+        : CallOutcome.Unknown;
 
     /// <summary>Picks the next node round-robin. Skips nodes that are in backoff after a failure, unless all nodes are in backoff.</summary>
     private NodeConnection NextNode()
@@ -106,14 +106,14 @@ internal abstract class CoordinationWorker(CheckLoad load, int seed)
     }
 
     /// <summary>What to send, and how to read the response.</summary>
-    protected sealed record Request(ExchangeKind Kind, HttpMethod Method, FormattableString Target, string Body = "")
+    protected sealed record Request(CallKind Kind, HttpMethod Method, FormattableString Target, string Body = "")
     {
         public IReadOnlyList<(string Name, string Value)> Headers { get; init; } = [];
 
-        /// <summary>The errors that mean <see cref="ExchangeOutcome.Gone"/>.</summary>
+        /// <summary>The errors that mean <see cref="CallOutcome.Gone"/>.</summary>
         public IReadOnlyList<string> GoneErrors { get; init; } = [];
 
-        /// <summary>Copies the fields of a successful response into the exchange.</summary>
-        public Func<Exchange, JsonElement, Exchange> Read { get; init; } = (done, _) => done;
+        /// <summary>Copies the fields of a successful response into the call.</summary>
+        public Func<Call, JsonElement, Call> Read { get; init; } = (done, _) => done;
     }
 }

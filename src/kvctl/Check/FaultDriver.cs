@@ -110,7 +110,7 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
         if (hit.Length < results.Length)
         {
             await ReportAsync(
-                $"{Now} could not be done{(hit.Length > 0 ? $" but at {string.Join(", ", hit)}" : string.Empty)}: "
+                $"{Now} could not be done{(hit.Length > 0 ? $" except at {string.Join(", ", hit)}" : string.Empty)}: "
                 + $"{results.First(one => one.Error is not null).Error}");
         }
 

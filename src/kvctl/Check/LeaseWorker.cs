@@ -10,7 +10,7 @@ internal sealed class LeaseWorker(CheckLoad load, int seed, string prefix) : Coo
     {
         // The TTL is random, so that some leases outlast an election and some do not.
         int ttlMs = Random.Next(1000, 3000);
-        Exchange grant = await SendAsync(new(ExchangeKind.Grant, HttpMethod.Post, $"/v1/leases", Invariant($$"""{"ttl":"{{ttlMs}}ms"}"""))
+        Call grant = await SendAsync(new(CallKind.Grant, HttpMethod.Post, $"/v1/leases", Invariant($$"""{"ttl":"{{ttlMs}}ms"}"""))
         {
             Read = (done, json) => done with { Lease = IdOf(json, "id") },
         }, stop);
@@ -19,19 +19,19 @@ internal sealed class LeaseWorker(CheckLoad load, int seed, string prefix) : Coo
             return;
         }
 
-        List<Exchange> exchanges = Begin(grant, ttlMs);
+        List<Call> calls = Begin(grant, ttlMs);
         string keys = Invariant($"{prefix}{grant.Lease}/");
         Request attach = Attach(keys, grant.Lease);
-        Request revoke = new(ExchangeKind.Release, HttpMethod.Delete, $"/v1/leases/{grant.Lease}") { GoneErrors = ["lease-not-found"] };
-        Request list = new(ExchangeKind.Read, HttpMethod.Get, $"/v1/kv?prefix={Uri.EscapeDataString(keys)}")
+        Request revoke = new(CallKind.Release, HttpMethod.Delete, $"/v1/leases/{grant.Lease}") { GoneErrors = ["lease-not-found"] };
+        Request list = new(CallKind.Read, HttpMethod.Get, $"/v1/kv?prefix={Uri.EscapeDataString(keys)}")
         {
             Read = (done, json) => done with { Keys = json.GetProperty("items").GetArrayLength() },
         };
         do
         {
-            exchanges.Add(await SendAsync(attach, stop));
+            calls.Add(await SendAsync(attach, stop));
         }
-        while (exchanges[^1].Outcome is ExchangeOutcome.Unknown or ExchangeOutcome.NotApplied);
+        while (calls[^1].Outcome is CallOutcome.Unknown or CallOutcome.NotApplied);
 
         int renewals = Random.Next(10);
         bool revokes = Random.Next(2) == 0;
@@ -40,27 +40,27 @@ internal sealed class LeaseWorker(CheckLoad load, int seed, string prefix) : Coo
             if (renewals > 0)
             {
                 renewals--;
-                exchanges.Add(await RenewAsync(grant.Lease, stop));
+                calls.Add(await RenewAsync(grant.Lease, stop));
             }
             else if (revokes)
             {
-                exchanges.Add(await SendAsync(revoke, stop));
+                calls.Add(await SendAsync(revoke, stop));
             }
 
-            exchanges.Add(await SendAsync(list, stop));
+            calls.Add(await SendAsync(list, stop));
         }
-        while (exchanges[^1] is not { IsDone: true, Keys: 0 });
+        while (calls[^1] is not { IsDone: true, Keys: 0 });
 
-        exchanges.Add(await RenewAsync(grant.Lease, stop));
-        exchanges.Add(await SendAsync(attach, stop));
-        exchanges.Add(await SendAsync(list, stop));
+        calls.Add(await RenewAsync(grant.Lease, stop));
+        calls.Add(await SendAsync(attach, stop));
+        calls.Add(await SendAsync(list, stop));
     }
 
     private static Request Attach(string keys, long lease)
     {
         IEnumerable<string> puts = Enumerable.Range(0, LeaseModel.Keys)
             .Select(key => Invariant($$$"""{"put":{"key":"{{{keys}}}{{{key}}}","value":"held","lease":"{{{lease}}}"}}"""));
-        return new(ExchangeKind.Write, HttpMethod.Post, $"/v1/txn", $$"""{"encoding":"utf8","success":[{{string.Join(',', puts)}}]}""")
+        return new(CallKind.Write, HttpMethod.Post, $"/v1/txn", $$"""{"encoding":"utf8","success":[{{string.Join(',', puts)}}]}""")
         {
             GoneErrors = ["lease-not-found"],
         };

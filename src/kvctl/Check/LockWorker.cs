@@ -16,7 +16,7 @@ internal sealed class LockWorker(CheckLoad load, int seed, string name) : Coordi
     {
         // The request names no owner, so each request is a separate acquisition. No two acquisitions may get the same token.
         string body = Invariant($$"""{"ttl":"{{TtlMs}}ms","wait":"{{Random.Next(3) * 250}}ms"}""");
-        Exchange grant = await SendAsync(new(ExchangeKind.Grant, HttpMethod.Post, $"/v1/locks/{_name}", body)
+        Call grant = await SendAsync(new(CallKind.Grant, HttpMethod.Post, $"/v1/locks/{_name}", body)
         {
             Read = (done, json) => done with { Lease = IdOf(json, "lease"), Revision = json.GetProperty("token").GetInt64() },
         }, stop);
@@ -25,10 +25,10 @@ internal sealed class LockWorker(CheckLoad load, int seed, string name) : Coordi
             return;
         }
 
-        List<Exchange> exchanges = Begin(grant, TtlMs);
+        List<Call> calls = Begin(grant, TtlMs);
         long token = grant.Revision;
-        Request release = new(ExchangeKind.Release, HttpMethod.Delete, $"/v1/locks/{_name}?token={token}") { GoneErrors = ["lock-held", "lock-not-held"] };
-        Request write = new(ExchangeKind.Write, HttpMethod.Put, $"/v1/kv/{_name}?prev=true", Invariant($"{token}"))
+        Request release = new(CallKind.Release, HttpMethod.Delete, $"/v1/locks/{_name}?token={token}") { GoneErrors = ["lock-held", "lock-not-held"] };
+        Request write = new(CallKind.Write, HttpMethod.Put, $"/v1/kv/{_name}?prev=true", Invariant($"{token}"))
         {
             Headers = [("RaftStore-Fence", Invariant($"{_name}={token}"))],
             GoneErrors = ["fence-failed"],
@@ -36,20 +36,20 @@ internal sealed class LockWorker(CheckLoad load, int seed, string name) : Coordi
         };
         for (int writes = Random.Next(1, 4); writes > 0; writes--)
         {
-            exchanges.Add(await SendAsync(write, stop));
-            exchanges.Add(await RenewAsync(grant.Lease, stop));
+            calls.Add(await SendAsync(write, stop));
+            calls.Add(await RenewAsync(grant.Lease, stop));
         }
 
         if (Random.Next(8) > 0)
         {
-            exchanges.Add(await SendAsync(release, stop));
+            calls.Add(await SendAsync(release, stop));
         }
 
         do
         {
-            exchanges.Add(await SendAsync(write, stop));
+            calls.Add(await SendAsync(write, stop));
         }
-        while (exchanges[^1].Outcome != ExchangeOutcome.Gone);
+        while (calls[^1].Outcome != CallOutcome.Gone);
     }
 
     private static (long Token, long Revision)? WriteOf(JsonElement item) => item.ValueKind == JsonValueKind.Null ? null

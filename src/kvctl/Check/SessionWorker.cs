@@ -11,21 +11,21 @@ internal sealed class SessionWorker(CheckLoad load, int seed, string prefix) : C
 
     protected override async Task UseOneAsync(CancellationToken stop)
     {
-        Exchange grant = await OpenAsync(stop);
-        List<Exchange> exchanges = Begin(grant, TtlMs);
+        Call grant = await OpenAsync(stop);
+        List<Call> calls = Begin(grant, TtlMs);
         string key = Uri.EscapeDataString(Invariant($"{prefix}{grant.Lease}/count"));
-        Request read = new(ExchangeKind.Read, HttpMethod.Get, $"/v1/kv?prefix={key}")
+        Request read = new(CallKind.Read, HttpMethod.Get, $"/v1/kv?prefix={key}")
         {
             Read = (done, json) => done with { Version = json.GetProperty("items").EnumerateArray().Sum(item => item.GetProperty("version").GetInt64()) },
         };
-        for (long sequence = 1; exchanges[^1].Outcome != ExchangeOutcome.Gone;)
+        for (long sequence = 1; calls[^1].Outcome != CallOutcome.Gone;)
         {
-            exchanges.Add(await WriteAsync(grant.Lease, key, sequence, stop));
-            if (exchanges[^1].IsDone)
+            calls.Add(await WriteAsync(grant.Lease, key, sequence, stop));
+            if (calls[^1].IsDone)
             {
                 // Resend a recent write. Even if the cluster has already discarded its result, the write must not be applied again.
-                exchanges.Add(await WriteAsync(grant.Lease, key, Math.Max(1, sequence - Random.Next(SessionModel.ResultsKept + 1)), stop));
-                exchanges.Add(await SendAsync(read, stop));
+                calls.Add(await WriteAsync(grant.Lease, key, Math.Max(1, sequence - Random.Next(SessionModel.ResultsKept + 1)), stop));
+                calls.Add(await SendAsync(read, stop));
                 sequence++;
             }
         }
@@ -33,14 +33,14 @@ internal sealed class SessionWorker(CheckLoad load, int seed, string prefix) : C
 
     /// <summary>Opens a session. All attempts share one idempotency key, so a lost response leaks no session. Any attempt may have opened the
     /// session.</summary>
-    private async Task<Exchange> OpenAsync(CancellationToken stop)
+    private async Task<Call> OpenAsync(CancellationToken stop)
     {
-        Request open = new(ExchangeKind.Grant, HttpMethod.Post, $"/v1/sessions")
+        Request open = new(CallKind.Grant, HttpMethod.Post, $"/v1/sessions")
         {
             Headers = [("Idempotency-Key", $"check-{Guid.NewGuid():n}")],
             Read = (done, json) => done with { Lease = IdOf(json, "id") },
         };
-        Exchange grant = await SendAsync(open, stop);
+        Call grant = await SendAsync(open, stop);
         while (!grant.IsDone)
         {
             grant = await SendAsync(open, stop) with { SentUs = grant.SentUs };
@@ -49,10 +49,10 @@ internal sealed class SessionWorker(CheckLoad load, int seed, string prefix) : C
         return grant;
     }
 
-    private async Task<Exchange> WriteAsync(long session, string key, long sequence, CancellationToken stop)
+    private async Task<Call> WriteAsync(long session, string key, long sequence, CancellationToken stop)
     {
         (string, string) once = ("Idempotency-Key", Invariant($"{session}.{sequence}"));
-        Request write = new(ExchangeKind.Write, HttpMethod.Put, $"/v1/kv/{key}", Invariant($"{sequence}"))
+        Request write = new(CallKind.Write, HttpMethod.Put, $"/v1/kv/{key}", Invariant($"{sequence}"))
         {
             Headers = sequence > SessionModel.ResultsKept ? [once, ("RaftStore-Session-Ack", Invariant($"{sequence - SessionModel.ResultsKept}"))] : [once],
             GoneErrors = ["session-expired"],

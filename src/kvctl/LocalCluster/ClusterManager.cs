@@ -166,7 +166,7 @@ internal sealed class ClusterManager
         Load();
         if (word == "leader")
         {
-            return await FindLeaderAsync() ?? throw new ClusterException($"No node says who leads; see: {_self} status");
+            return await FindLeaderAsync() ?? throw new ClusterException($"No node reports a leader; see: {_self} status");
         }
 
         if (NumberOf(word) is not { } node || node > _cluster.Size)
@@ -455,7 +455,7 @@ internal sealed class ClusterManager
         if (node <= _cluster.InitialSize && _cluster.IsBootstrapped && !File.Exists(_cluster.RunFile(node, "joins")) && !Directory.Exists(_cluster.Data(node)))
         {
             throw new ClusterException(
-                $"n{node} has lost its data, and with it the votes it gave, so it must not come back empty. Replace it:  {_self} replace {node}");
+                $"n{node} has lost its data, including its votes, so it must not restart. Replace it:  {_self} replace {node}");
         }
 
         // The server refuses unknown RAFTSTORE_ variables.

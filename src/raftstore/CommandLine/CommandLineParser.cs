@@ -63,7 +63,7 @@ internal sealed class CommandLineParser
             throw new SettingsException(unknown.StartsWith('-')
                 ? $"'{unknown}' is not a setting{(EtcdFlags.TryGetValue(unknown.Split('=')[0], out string? meant) ? $"; did you mean {meant}?" : ".")} "
                     + $"raftstore --help lists them."
-                : $"'{unknown}' follows no flag: settings are --NAME VALUE, and lists use commas. raftstore --help lists the settings.");
+                : $"'{unknown}' does not follow a flag: settings are --NAME VALUE, and lists use commas. raftstore --help lists the settings.");
         }
 
         if (result.Errors is [var error, ..])

@@ -65,7 +65,7 @@ internal static class RecoverCommand
 
     private static string Describe(ParseResult parsed) => parsed.UnmatchedTokens is [var unknown, ..]
         ? unknown.StartsWith('-') ? $"there is no '{unknown}'. See raftstore {Name} --help."
-            : $"'{unknown}' follows no flag: to name the data directory, use --data {unknown}."
+            : $"'{unknown}' does not follow a flag: to name the data directory, use --data {unknown}."
         : parsed.Errors[0].SymbolResult switch
         {
             OptionResult { Tokens.Count: 0, Option: var option } => $"{option.Name} needs a value: {option.HelpName}.",

@@ -70,7 +70,7 @@ internal static class RecoveryReport
 
         output.WriteLine();
         output.WriteLine(
-            $"A recovery makes a new cluster in this directory, with all of this and the one member {plan.Name}. Its revision continues from "
+            $"A recovery makes a new cluster in this directory, with this data and the single member {plan.Name}. Its revision continues from "
             + $"{plan.Revision}, and all earlier ones are compacted.");
         output.WriteLine(
             $"Do it only if {(state.Skipped.Count == 0 ? "a majority of the members is lost for good" : "no majority can apply that entry")}. Never start one "

@@ -136,8 +136,8 @@ public sealed class BenchCommandTests
     }
 
     [Theory]
-    [InlineData("SSH-2.0-OpenSSH_9.2\r\n\r\n", 0, "malformed answer")]
-    [InlineData("HTTP/1.1 200 OK\r\nX: ", 100_000, "malformed answer")]
+    [InlineData("SSH-2.0-OpenSSH_9.2\r\n\r\n", 0, "malformed response")]
+    [InlineData("HTTP/1.1 200 OK\r\nX: ", 100_000, "malformed response")]
     [InlineData("HTTP/1.1 200 OK\r\nContent-Length: 99999999999\r\n\r\n", 10, "connection closed")]
     [InlineData("HTTP/1.1 500 Error\r\nContent-Length: 99999999999\r\n\r\n", 2000, "500")]
     public async Task Bench_HostileResponse_IsCountedAsAnError(string start, int padding, string label)

@@ -42,7 +42,7 @@ public sealed class FaultDriverTests : IDisposable
         using FaultDriver driver = await RunAsync(FaultKind.Partition, [well.Endpoint, refusing.Endpoint], stop);
 
         Assert.EndsWith(" (only at n1)", Assert.Single(driver.Spans).What, StringComparison.Ordinal);
-        Assert.Contains(" could not be done but at n1: ", Assert.Single(driver.Problems), StringComparison.Ordinal);
+        Assert.Contains(" could not be done except at n1: ", Assert.Single(driver.Problems), StringComparison.Ordinal);
     }
 
     [Fact]

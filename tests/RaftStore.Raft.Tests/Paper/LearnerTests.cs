@@ -109,7 +109,7 @@ public sealed class LearnerTests
     [Fact]
     public void Section4_2_1_Learner_PromotedOnlyOnceCaughtUp()
     {
-        Driver leader = MembershipTests.WithLearner(promotesItself: true);
+        Driver leader = MembershipTests.WithLearner(autoPromote: true);
         for (int i = 0; i < 30; i++)
         {
             leader.Propose("x");

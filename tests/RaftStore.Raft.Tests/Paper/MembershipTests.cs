@@ -324,10 +324,10 @@ public sealed class MembershipTests
         Assert.False(leader.Raft.AppliedConfiguration.IsMember(Driver.Node(4)));
     }
 
-    internal static Driver WithLearner(bool promotesItself = false)
+    internal static Driver WithLearner(bool autoPromote = false)
     {
         Driver leader = new Driver().Elected();
-        leader.Change(Newcomer with { AutoPromote = promotesItself });
+        leader.Change(Newcomer with { AutoPromote = autoPromote });
         leader.Sync();
         leader.Acknowledge(2, leader.Raft.LastEntry.Index);
         leader.Forget();

@@ -44,7 +44,7 @@ public sealed class DnsServerResolverTests
     {
         DnsServerResolver resolver = new(new IPEndPoint(IPAddress.Loopback, 9));
 
-        Assert.StartsWith("the DNS server 127.0.0.1:9 does not answer", Assert.Throws<SocketException>(() => resolver.Resolve("db.example")).Message,
+        Assert.StartsWith("the DNS server 127.0.0.1:9 does not respond", Assert.Throws<SocketException>(() => resolver.Resolve("db.example")).Message,
             StringComparison.Ordinal);
     }
 

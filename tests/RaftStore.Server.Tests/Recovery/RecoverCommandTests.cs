@@ -6,7 +6,7 @@ namespace RaftStore.Server.Tests.Recovery;
 public sealed class RecoverCommandTests
 {
     [Theory]
-    [InlineData("mydir", "recover: 'mydir' follows no flag: to name the data directory, use --data mydir.")]
+    [InlineData("mydir", "recover: 'mydir' does not follow a flag: to name the data directory, use --data mydir.")]
     [InlineData("--force", "recover: there is no '--force'. See raftstore recover --help.")]
     [InlineData("--data", "recover: --data needs a value: DIR.")]
     [InlineData("--data a --data b", "recover: --data is given twice. Leave one out.")]

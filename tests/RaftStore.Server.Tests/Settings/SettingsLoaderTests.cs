@@ -189,7 +189,7 @@ public sealed class SettingsLoaderTests : IDisposable
     [InlineData("--peer-listen 127.0.0.1", "--peer-listen '127.0.0.1'")]
     [InlineData("--initial-cluster n1=x:1", "'--initial-cluster' is not a setting; did you mean --cluster?")]
     [InlineData("--data-dir x", "did you mean --data?")]
-    [InlineData("start", "'start' follows no flag")]
+    [InlineData("start", "'start' does not follow a flag")]
     [InlineData("--name n1 --cluster n1=x:1 n2=x:2", "lists use commas")]
     [InlineData("--peer-listen 10.0.0.1:7500", "--insecure")]
     [InlineData("--peer-listen node.example:7500 --insecure", "--peer-advertise")]

@@ -77,7 +77,7 @@ public sealed class ProbeClientTests
     [InlineData("n4", NodeStage.Joining, 0UL, 7UL, null)]
     [InlineData("n4", NodeStage.Discovering, 0UL, 0UL, null)]
     [InlineData("n4", NodeStage.Joining, 0UL, 8UL, "a different n4")]
-    [InlineData("n5", NodeStage.Joining, 0UL, 7UL, "n5 answers")]
+    [InlineData("n5", NodeStage.Joining, 0UL, 7UL, "n5 responds")]
     [InlineData("n4", NodeStage.Forming, 0UL, 0UL, "is bootstrapping its own cluster")]
     [InlineData("n4", NodeStage.Formed, 1UL, 0UL, "has its old data")]
     [InlineData("n4", NodeStage.Formed, 2UL, 0UL, "of cluster 0000000000000002")]

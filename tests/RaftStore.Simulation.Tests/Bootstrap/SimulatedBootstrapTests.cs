@@ -5,7 +5,7 @@ using RaftStore.Simulation.Network;
 
 namespace RaftStore.Simulation.Tests.Bootstrap;
 
-/// <summary>Clusters founded by discovery, each with a very short run afterwards.</summary>
+/// <summary>Clusters bootstrapped by discovery, each with a very short run afterwards.</summary>
 [Trait("Speed", "Slow")]
 public sealed class SimulatedBootstrapTests
 {
@@ -31,9 +31,9 @@ public sealed class SimulatedBootstrapTests
     {
         SortedDictionary<string, long> seen = RunAll(Hard);
 
-        Assert.Equal((long)Seeds, seen["cluster founded by discovery"]);
-        foreach (string situation in (string[])["founder lost power while founding", "founder resumed its founding",
-            "founder's disk lost while founding", "founder's disk lost before its cluster was formed", "machine joined by discovery"])
+        Assert.Equal((long)Seeds, seen["cluster bootstrapped by discovery"]);
+        foreach (string situation in (string[])["initial member lost power during bootstrap", "initial member resumed its bootstrap",
+            "initial member's disk lost during bootstrap", "initial member's disk lost before its cluster was formed", "machine joined by discovery"])
         {
             Assert.True(seen.GetValueOrDefault(situation) > 0, $"'{situation}' never occurred");
         }
@@ -45,8 +45,8 @@ public sealed class SimulatedBootstrapTests
         SortedDictionary<string,
             long> seen = RunAll(Hard with { NameShowsHalves = true, NameStalePerMille = 0, CrashEveryMs = 0, WipeEveryMs = 0, CutEveryMs = 0 });
 
-        Assert.True(seen.GetValueOrDefault("two clusters founded by machines that never met") > 0, "no two clusters were founded");
-        Assert.Equal(0, seen.GetValueOrDefault("stuck founding abandoned by an operator"));
+        Assert.True(seen.GetValueOrDefault("two clusters bootstrapped by machines that never met") > 0, "no two clusters were bootstrapped");
+        Assert.Equal(0, seen.GetValueOrDefault("stuck bootstrap abandoned by an operator"));
     }
 
     // Without obstacles it takes two rounds of the search, plus the formation itself.

@@ -27,8 +27,8 @@ public sealed class ModelTests
     public void Lease_History_IsJudged(string? violation, string history) => Assert.Equal(violation, LeaseModel.Check(Parse("Grant 0-1, " + history))?.Title);
 
     [Theory]
-    [InlineData("gave two answers", "Write 2-3 n=1 version=1 rev=5, Write 4-5 n=1 version=1 rev=6")]
-    [InlineData("gave two answers", "Write 2-3 n=1 version=1 rev=5, Write 4-5 n=1 version=2 rev=5")]
+    [InlineData("gave different responses", "Write 2-3 n=1 version=1 rev=5, Write 4-5 n=1 version=1 rev=6")]
+    [InlineData("gave different responses", "Write 2-3 n=1 version=1 rev=5, Write 4-5 n=1 version=2 rev=5")]
     [InlineData("did not apply each write once", "Write 2-3 Unknown n=1, Write 4-5 n=1 version=2")]
     [InlineData("did not apply each write once", "Write 2-3 n=1 version=1, Write 4-5 n=2 version=1")]
     [InlineData("did not apply each write once", "Write 2-3 n=1 version=1, Write 4-5 n=1 version=1, Read 6-7 version=2")]
@@ -57,14 +57,14 @@ public sealed class ModelTests
     public void Lock_History_IsJudged(string? violation, params string[] holds) =>
         Assert.Equal(violation, LockModel.Check(holds.Select(Parse)).SingleOrDefault()?.Title);
 
-    private static Lifetime Parse(string history) => new(1_000_000, [.. history.Split(", ").Select(request => ExchangeOf(request.Split(' ', '-', '=')))]);
+    private static Lifetime Parse(string history) => new(1_000_000, [.. history.Split(", ").Select(request => CallOf(request.Split(' ', '-', '=')))]);
 
-    private static Exchange ExchangeOf(string[] words)
+    private static Call CallOf(string[] words)
     {
         int At(int index) => int.Parse(words[index], CultureInfo.InvariantCulture);
         int Named(string name) => words.Contains(name) ? At(Array.IndexOf(words, name) + 1) : 0;
-        ExchangeOutcome outcome = Enum.TryParse(words.ElementAtOrDefault(3), out ExchangeOutcome told) ? told : ExchangeOutcome.Done;
-        return new Exchange(Enum.Parse<ExchangeKind>(words[0]), outcome, "n1", SentUs: At(1) * 1000, CompletedUs: At(2) * 1000)
+        CallOutcome outcome = Enum.TryParse(words.ElementAtOrDefault(3), out CallOutcome told) ? told : CallOutcome.Done;
+        return new Call(Enum.Parse<CallKind>(words[0]), outcome, "n1", SentUs: At(1) * 1000, CompletedUs: At(2) * 1000)
         {
             Keys = Named("keys"),
             Sequence = Named("n"),

@@ -106,7 +106,7 @@ internal sealed class ClusterEndpoints(NodeService host, ServerSettings settings
         HasMemory: member.Capacity.InMemory,
         Snapshot: member.Snapshot is { } snapshot ? new(snapshot.HeldBytes, snapshot.LengthBytes) : null,
         CaughtUp: member.IsVoter ? null : member.IsCaughtUp,
-        PromotesItself: member.IsVoter ? null : member.Member.AutoPromote,
+        AutoPromote: member.IsVoter ? null : member.Member.AutoPromote,
         Replaces: member.Member.Replaces.IsNone ? null : member.Member.Replaces.ToString());
 
     /// <summary>A member is healthy if it responded to the leader within an election timeout.</summary>

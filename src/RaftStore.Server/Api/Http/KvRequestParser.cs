@@ -146,7 +146,7 @@ internal static class KvRequestParser
                 return into.FromRevision > 0 ? null : Invalid("'from_revision' must be a whole number above 0.");
             case KvParameters.Filter:
                 into.Filter = query.Value.ToString();
-                return into.Filter is "put" or "delete" ? null : Invalid("'filter' must be put or delete, and leaves out everything else.");
+                return into.Filter is "put" or "delete" ? null : Invalid("'filter' must be put or delete, and selects the events to report.");
             case KvParameters.Progress:
                 into.ProgressMs = ApiDuration.TryParse(query.Value, out long progressMs) ? progressMs : null;
                 return into.ProgressMs is not null ? null : Invalid("'progress' must be a whole number with ms, s, m or h.");

@@ -29,7 +29,7 @@ internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders c
         ["start64"] = (JsonSchemaType.String, "The start, in base64url."),
         ["end"] = (JsonSchemaType.String, "The key after the range."),
         ["end64"] = (JsonSchemaType.String, "The end, in base64url."),
-        ["limit"] = (JsonSchemaType.Integer, "The most items in a page."),
+        ["limit"] = (JsonSchemaType.Integer, "The maximum number of items in a page."),
         ["cursor"] = (JsonSchemaType.String, "The cursor of the previous page."),
         ["reverse"] = (JsonSchemaType.Boolean, "Lists in descending order."),
         ["keys_only"] = (JsonSchemaType.Boolean, "Omits the values."),

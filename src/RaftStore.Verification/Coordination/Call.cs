@@ -1,7 +1,7 @@
 namespace RaftStore.Verification.Coordination;
 
 /// <summary>The kind of a request for a lease, a session or a lock.</summary>
-public enum ExchangeKind
+public enum CallKind
 {
     /// <summary>Gets a lease, opens a session, or takes a lock.</summary>
     Grant,
@@ -20,7 +20,7 @@ public enum ExchangeKind
 }
 
 /// <summary>The outcome of a request, as the client saw it.</summary>
-public enum ExchangeOutcome
+public enum CallOutcome
 {
     /// <summary>The request succeeded.</summary>
     Done,
@@ -41,7 +41,7 @@ public enum ExchangeOutcome
 /// <param name="Node">The node's name.</param>
 /// <param name="SentUs">A time before the request was sent, in microseconds on the clock that all clients share.</param>
 /// <param name="CompletedUs">A time after the response arrived or the client gave up.</param>
-public sealed record Exchange(ExchangeKind Kind, ExchangeOutcome Outcome, string Node, long SentUs, long CompletedUs)
+public sealed record Call(CallKind Kind, CallOutcome Outcome, string Node, long SentUs, long CompletedUs)
 {
     /// <summary>The lease that a grant returned. Sessions and locks also have a lease.</summary>
     public long Lease { get; init; }
@@ -62,7 +62,7 @@ public sealed record Exchange(ExchangeKind Kind, ExchangeOutcome Outcome, string
     public (long Token, long Revision)? Replaced { get; init; }
 
     /// <summary>True if the request is known to have succeeded.</summary>
-    public bool IsDone => Outcome == ExchangeOutcome.Done;
+    public bool IsDone => Outcome == CallOutcome.Done;
 
     /// <summary>Describes the request for a report.</summary>
     public override string ToString() =>
