@@ -10,10 +10,10 @@ internal sealed class ClusterPin(RaftStoreClientOptions options, HttpTransport t
 
     private readonly Lock _gate = new();
     private volatile bool _isVerified = options.ClusterId is not null || options.Endpoints.Count == 1;
-    private Task<Allowed>? _comparison;
+    private Task<AllowedRequests>? _comparison;
 
     /// <summary>Which requests may be sent after the endpoints' cluster ids were compared.</summary>
-    private enum Allowed
+    private enum AllowedRequests
     {
         /// <summary>Any request.</summary>
         All,
@@ -67,7 +67,7 @@ internal sealed class ClusterPin(RaftStoreClientOptions options, HttpTransport t
         Exception? ambiguous = null;
         while (!_isVerified)
         {
-            Task<Allowed> comparison;
+            Task<AllowedRequests> comparison;
             lock (_gate)
             {
                 // All waiting requests share one comparison of the cluster ids. If the comparison is inconclusive, the next request starts a new one.
@@ -76,8 +76,8 @@ internal sealed class ClusterPin(RaftStoreClientOptions options, HttpTransport t
 
             try
             {
-                Allowed allowed = await comparison.WaitAsync(cancellationToken);
-                if (allowed == Allowed.All || (allowed == Allowed.Reads && !isWrite))
+                AllowedRequests allowed = await comparison.WaitAsync(cancellationToken);
+                if (allowed == AllowedRequests.All || (allowed == AllowedRequests.Reads && !isWrite))
                 {
                     return null;
                 }
@@ -103,7 +103,7 @@ internal sealed class ClusterPin(RaftStoreClientOptions options, HttpTransport t
         }
     }
 
-    private async Task<Allowed> CompareAsync()
+    private async Task<AllowedRequests> CompareAsync()
     {
         using var limit = new CancellationTokenSource(options.ConnectTimeout + TimeoutAfterFirst);
         (Uri Endpoint, string? Id)[] asked = await Task.WhenAll(options.Endpoints.Select(async endpoint =>
@@ -122,7 +122,7 @@ internal sealed class ClusterPin(RaftStoreClientOptions options, HttpTransport t
         ILookup<string, Uri> clusters = asked.Where(one => one.Id is not null).ToLookup(one => one.Id!, one => one.Endpoint);
         if (clusters.Count == 0)
         {
-            return Allowed.All;
+            return AllowedRequests.All;
         }
 
         string id = transport.ClusterId ?? clusters.First().Key;
@@ -135,8 +135,9 @@ internal sealed class ClusterPin(RaftStoreClientOptions options, HttpTransport t
         }
 
         Uri[] silent = [.. asked.Where(one => one.Id is null).Select(one => one.Endpoint)];
-        Allowed allowed = silent.Length > 0 && !options.EndpointsAreGuesses ? await CheckSilentEndpointsAsync(silent, [.. clusters[id]], id) : Allowed.All;
-        if (allowed == Allowed.All)
+        AllowedRequests allowed = silent.Length > 0 && !options.EndpointsAreGuesses
+            ? await CheckSilentEndpointsAsync(silent, [.. clusters[id]], id) : AllowedRequests.All;
+        if (allowed == AllowedRequests.All)
         {
             Learn(id);
             _isVerified = true;
@@ -147,12 +148,12 @@ internal sealed class ClusterPin(RaftStoreClientOptions options, HttpTransport t
 
     /// <summary>Throws if at least half of the endpoints are unresponsive and are not members of the responding cluster. In that case the caller probably means
     /// another cluster.</summary>
-    private async Task<Allowed> CheckSilentEndpointsAsync(Uri[] silent, Uri[] responding, string id)
+    private async Task<AllowedRequests> CheckSilentEndpointsAsync(Uri[] silent, Uri[] responding, string id)
     {
         using var limit = new CancellationTokenSource(options.ConnectTimeout);
         if (await RequestAsync(responding[0], "/v1/cluster", limit.Token) is not { IsSuccess: true } response)
         {
-            return Allowed.All;
+            return AllowedRequests.All;
         }
 
         ClusterStatus cluster = response.Read(ApiJson.Default.ClusterStatus);
@@ -162,15 +163,15 @@ internal sealed class ClusterPin(RaftStoreClientOptions options, HttpTransport t
         // Behind a proxy, for example, the endpoints differ from the addresses in the member list. Non-members then cannot be identified by address.
         if (nonMembers.Length * 2 < options.Endpoints.Count || !responding.All(endpoint => members.Contains(AddressOf(endpoint))))
         {
-            return Allowed.All;
+            return AllowedRequests.All;
         }
 
         // A node that has just started does not know all members' client addresses yet, so some unresponsive endpoints may belong to members.
         int withoutAddress = cluster.Members.Count(member => string.IsNullOrEmpty(member.Client));
         if ((nonMembers.Length - withoutAddress) * 2 < options.Endpoints.Count)
         {
-            return responding.Length * 2 > cluster.Members.Count ? Allowed.All
-                : string.IsNullOrEmpty(cluster.Leader) ? Allowed.Reads : Allowed.Nothing;
+            return responding.Length * 2 > cluster.Members.Count ? AllowedRequests.All
+                : string.IsNullOrEmpty(cluster.Leader) ? AllowedRequests.Reads : AllowedRequests.Nothing;
         }
 
         throw Refuse(

@@ -13,7 +13,7 @@ internal sealed class HistoryCheck
     private readonly CheckOptions _options;
     private readonly Stopwatch _clock = Stopwatch.StartNew();
     private readonly ObservedRevisions _revisions;
-    private readonly Dictionary<string, KeyFacts> _keys = new(StringComparer.Ordinal);
+    private readonly Dictionary<string, KeyObservations> _keys = new(StringComparer.Ordinal);
     private readonly List<Violation> _violations = [];
     private readonly List<string> _givenUp = [];
     private readonly RangeChecker _ranges;
@@ -44,7 +44,7 @@ internal sealed class HistoryCheck
         }
 
         _ranges.AddDeletions();
-        foreach (KeyFacts facts in _keys.Values)
+        foreach (KeyObservations facts in _keys.Values)
         {
             foreach (KeyEvent entry in facts.Events.Where(entry => entry.Seen is not null))
             {
@@ -59,7 +59,7 @@ internal sealed class HistoryCheck
 
         CheckThatRevisionsAreUnique();
         _ranges.Check();
-        foreach (KeyFacts facts in _keys.Values.OrderBy(facts => facts.Key, StringComparer.Ordinal))
+        foreach (KeyObservations facts in _keys.Values.OrderBy(facts => facts.Key, StringComparer.Ordinal))
         {
             Check(facts);
         }
@@ -89,9 +89,9 @@ internal sealed class HistoryCheck
             return;
         }
 
-        if (!_keys.TryGetValue(operation.Key, out KeyFacts? facts))
+        if (!_keys.TryGetValue(operation.Key, out KeyObservations? facts))
         {
-            _keys[operation.Key] = facts = new KeyFacts(operation.Key);
+            _keys[operation.Key] = facts = new KeyObservations(operation.Key);
         }
 
         bool isRefused = operation.Outcome == OperationOutcome.NotApplied || (operation.Outcome == OperationOutcome.Ok && !operation.Changed);
@@ -114,7 +114,7 @@ internal sealed class HistoryCheck
     private void CheckThatRevisionsAreUnique()
     {
         Dictionary<long, (Operation Source, Operation Witness)> made = [];
-        foreach (KeyFacts facts in _keys.Values)
+        foreach (KeyObservations facts in _keys.Values)
         {
             foreach (KnownWrite write in facts.Known)
             {
@@ -129,7 +129,7 @@ internal sealed class HistoryCheck
         }
     }
 
-    private void Check(KeyFacts facts)
+    private void Check(KeyObservations facts)
     {
         if (facts.Contradiction is { } contradiction)
         {
@@ -166,7 +166,7 @@ internal sealed class HistoryCheck
 
     /// <summary>Reports the smallest set of operations that proves the violation.</summary>
     /// <param name="disagreement">A contradiction found without a search, if any. It becomes the title of the report.</param>
-    private void ReportMinimal(KeyFacts facts, string? disagreement)
+    private void ReportMinimal(KeyObservations facts, string? disagreement)
     {
         if (IsFull)
         {

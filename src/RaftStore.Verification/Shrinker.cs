@@ -123,7 +123,7 @@ internal sealed class Shrinker(string key, CheckOptions options)
     private bool IsBad(IReadOnlyCollection<KeyEvent> kept, IEnumerable<KeyEvent> others, out string? reason, out LinearizationSearch? search)
     {
         search = null;
-        KeyFacts facts = KeyFacts.Of(key, [.. kept, .. others.Select(entry => entry.Weakened()).OfType<KeyEvent>()]);
+        KeyObservations facts = KeyObservations.Of(key, [.. kept, .. others.Select(entry => entry.Weakened()).OfType<KeyEvent>()]);
         reason = facts.Contradiction?.Title;
         if (reason is not null)
         {

@@ -85,7 +85,7 @@ public sealed class KvStoreModelTests
             happened.Add(result.Status);
             naive.EndEntry(naive.Revision == before ? 0 : naive.Retained().Count(version => version.ModRevision == naive.Revision));
             Assert.Equal(naive.Revision, result.Revision);
-            Assert.Equal(naive.HistoryWait, store.HistoryWait);
+            Assert.Equal(naive.CompactionBlocker, store.CompactionBlocker);
             withBacklog += store.HasBacklog() ? 1 : 0;
             if (index % 10 == 0)
             {

@@ -104,7 +104,7 @@ public sealed class KvStoreRetentionTests
         Assert.Equal(Window + 4, store.Current.CompactedRevision);
         Apply(store, 2_003, []);
         Assert.Equal(Window + 4 + (3 * KvState.TrimsPerMs) + 1, store.Current.CompactedRevision);
-        Assert.Equal(HistoryWait.Entries, store.HistoryWait);
+        Assert.Equal(CompactionBlocker.Entries, store.CompactionBlocker);
     }
 
     [Fact]

@@ -50,7 +50,7 @@ public sealed class MemoryRulesTests : IDisposable
         Fill(2000, valueBytes: 1);
         Fill(2000, valueBytes: 1);
         new Step([], ElapsedMs: 1L << 40).ApplyTo(_store);
-        Assert.Equal((0, HistoryWait.Nothing), (View.CompactedRevision, _store.HistoryWait));
+        Assert.Equal((0, CompactionBlocker.Nothing), (View.CompactedRevision, _store.CompactionBlocker));
     }
 
     // Defect: the newest 1,000 revisions never aged, so one key of 1 MiB filled the memory, and all puts were refused for good.

@@ -59,7 +59,7 @@ internal sealed class Bootstrapper : IDisposable
         {
             IHostResolver resolver = target.Server is { } server ? new DnsServerResolver(server) : new SystemResolver();
             discovery = new PeerDiscovery(settings.Name, settings.PeerAdvertise, incarnation, settings.BootstrapExpect);
-            _discovery = new DiscoveryClient(target, resolver, _self, discovery, network) { Unserved = UnservedAddresses.Of(settings.PeerListen) };
+            _discovery = new DiscoveryClient(target, resolver, _self, discovery, network) { Unserved = UnboundAddresses.Of(settings.PeerListen) };
         }
 
         PeerInfo self = new()
@@ -69,7 +69,7 @@ internal sealed class Bootstrapper : IDisposable
             Incarnation = incarnation,
             PeerAddress = _self.PeerAddress,
             ClientAddress = _self.ClientAddress,
-            UnservedAddresses = _discovery?.Unserved ?? [],
+            UnboundAddresses = _discovery?.Unserved ?? [],
         };
         bool isGiven = identity is not null || (settings.Join.IsEmpty && discovery is null);
         _state = new BootstrapState(self, discovery, identity, isGiven ? initialMembers : null);

@@ -48,7 +48,7 @@ internal sealed class DiscoveryClient : IDisposable
         _thread = new Thread(Run) { IsBackground = true, Name = "discovery" };
     }
 
-    /// <summary>This node's <see cref="UnservedAddresses"/>.</summary>
+    /// <summary>This node's <see cref="UnboundAddresses"/>.</summary>
     public required IReadOnlyList<string> Unserved { get; init; }
 
     /// <summary>The addresses found so far.</summary>
@@ -100,7 +100,7 @@ internal sealed class DiscoveryClient : IDisposable
         while (WaitForRound())
         {
             (string[] shown, string error) = Resolve();
-            ProbeResult[] results = UnservedAddresses.Exclude(Ask(_discovery.AddressesToProbe(shown)), Unserved);
+            ProbeResult[] results = UnboundAddresses.Exclude(Ask(_discovery.AddressesToProbe(shown)), Unserved);
             Book.Note(results);
             Action<DiscoveryStep>? conclude;
             lock (_gate)

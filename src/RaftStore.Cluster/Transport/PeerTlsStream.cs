@@ -37,7 +37,7 @@ internal sealed class PeerTlsStream : IDisposable
         _timeoutMs = timeoutMs;
         _handshakeEndMs = Environment.TickCount64 + timeoutMs;
         string? fault = null;
-        _stream = new SslStream(new Wire(this), leaveInnerStreamOpen: true, (_, certificate, chain, _) =>
+        _stream = new SslStream(new EncryptedStream(this), leaveInnerStreamOpen: true, (_, certificate, chain, _) =>
         {
             // The certificate's name is checked later: only the peer handshake says which node the other side claims to be.
             Distrusted = certificates.Trust.EndOf(chain);
@@ -156,7 +156,7 @@ internal sealed class PeerTlsStream : IDisposable
     private sealed class SilenceException() : IOException("the other side sent nothing in time");
 
     /// <summary>The encrypted side of the stream.</summary>
-    private sealed class Wire(PeerTlsStream tls) : Stream
+    private sealed class EncryptedStream(PeerTlsStream tls) : Stream
     {
         public override bool CanRead => true;
 

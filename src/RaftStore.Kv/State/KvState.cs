@@ -144,10 +144,10 @@ internal sealed class KvState
     internal ChangeId LastChange => _hasRevision ? new ChangeId(Revision, _changes - 1) : ChangeId.EndOf(Revision);
 
     /// <summary>What must happen before history gets shorter.</summary>
-    internal HistoryWait HistoryWait => OldestEvent is not { } oldest ? HistoryWait.Nothing
-        : MayDrop(oldest) ? HistoryWait.Entries
-        : Revision - oldest.ModRevision >= Limits.MinHistoryRevisions && Limits.HistoryAgeMs != KvLimits.None ? HistoryWait.Time
-        : HistoryWait.Nothing;
+    internal CompactionBlocker CompactionBlocker => OldestEvent is not { } oldest ? CompactionBlocker.Nothing
+        : MayDrop(oldest) ? CompactionBlocker.Entries
+        : Revision - oldest.ModRevision >= Limits.MinHistoryRevisions && Limits.HistoryAgeMs != KvLimits.None ? CompactionBlocker.Time
+        : CompactionBlocker.Nothing;
 
     /// <summary>Cluster time until the oldest event is old enough to drop, in milliseconds; 0 if it already is, or if there is none.</summary>
     internal long HistoryAgeLeftMs => OldestEvent is { } oldest ? Math.Max(0, oldest.Stamp.ClusterTimeMs + Limits.HistoryAgeMs - ClusterTimeMs) : 0;

@@ -73,7 +73,7 @@ public sealed class KvStore : IDisposable
     public IReadOnlyList<StateHash> RecordedHashes => Current.RecordedHashes;
 
     /// <summary>What must happen before history gets shorter. Apply thread only.</summary>
-    public HistoryWait HistoryWait => _state.HistoryWait;
+    public CompactionBlocker CompactionBlocker => _state.CompactionBlocker;
 
     /// <summary>How much cluster time must pass before the oldest revision is old enough to drop, in milliseconds; 0 if it already is. Apply thread
     /// only.</summary>

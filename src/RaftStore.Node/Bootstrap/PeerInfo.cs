@@ -39,7 +39,7 @@ public sealed record PeerInfo
     public bool IsFirm { get; init; }
 
     /// <summary>The machine's IPv6 addresses if the node listens only on IPv4, or vice versa. DNS may list them, but probes to them fail.</summary>
-    public IReadOnlyList<string> UnservedAddresses { get; init; } = [];
+    public IReadOnlyList<string> UnboundAddresses { get; init; } = [];
 
     /// <summary>True if an operator has already added the probe's sender to this node's cluster, as a new or replacement learner.</summary>
     public bool ExpectsSender { get; init; }

@@ -23,7 +23,7 @@ public static class ProbeResponse
             Expect = (uint)self.Expect,
             InitialMembers = InitialClusterMember.Of(self.InitialMembers),
             Firm = self.IsFirm,
-            UnservedAddresses = [.. self.UnservedAddresses],
+            UnboundAddresses = [.. self.UnboundAddresses],
             ExpectsSender = self.ExpectsSender,
         };
     }
@@ -65,7 +65,7 @@ public static class ProbeResponse
                 ? null
                 : InitialCluster.Create(response.InitialMembers.Select(member => (member.Name, member.PeerAddress))),
             IsFirm = response.Firm,
-            UnservedAddresses = response.UnservedAddresses,
+            UnboundAddresses = response.UnboundAddresses,
             ExpectsSender = response.ExpectsSender,
         };
     }

@@ -120,7 +120,7 @@ internal sealed class StateRepair : LoopComponent
         if (!_isMarked && !_isMarking && _context.NowMs >= _markNotBeforeMs)
         {
             _isMarking = true;
-            _worker.Enqueue(new MarkJob(new QuarantineInfo(report.Index, report.OwnHash, report.OtherHash, report.HasMajority)));
+            _worker.Enqueue(new MarkQuarantineJob(new QuarantineInfo(report.Index, report.OwnHash, report.OtherHash, report.HasMajority)));
         }
 
         if (_status.Stage == RepairStage.None)
@@ -278,6 +278,6 @@ internal sealed class StateRepair : LoopComponent
         _context.Core.IsApplyPaused = false;
         _isRequested = true;
         _status = _status with { Stage = RepairStage.Lifting };
-        _worker.Enqueue(new UnmarkJob());
+        _worker.Enqueue(new UnmarkQuarantineJob());
     }
 }

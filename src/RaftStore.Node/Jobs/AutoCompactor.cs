@@ -32,17 +32,17 @@ internal sealed class AutoCompactor(LoopContext context, JobProposer proposer, A
             return;
         }
 
-        HistoryWait wait = store.HistoryWait;
+        CompactionBlocker wait = store.CompactionBlocker;
         long intervalMs = wait switch
         {
-            HistoryWait.Nothing => long.MaxValue,
-            HistoryWait.Time => Math.Max(TimeIntervalMs, store.HistoryAgeLeftMs),
-            HistoryWait.Entries => DropIntervalMs,
+            CompactionBlocker.Nothing => long.MaxValue,
+            CompactionBlocker.Time => Math.Max(TimeIntervalMs, store.HistoryAgeLeftMs),
+            CompactionBlocker.Entries => DropIntervalMs,
             _ => throw new NotSupportedException($"Unknown wait {wait}."),
         };
         if (context.NowMs - _seenMs >= intervalMs)
         {
-            proposer.TryProposeEmpty(freesSpace: wait == HistoryWait.Entries);
+            proposer.TryProposeEmpty(freesSpace: wait == CompactionBlocker.Entries);
         }
     }
 }

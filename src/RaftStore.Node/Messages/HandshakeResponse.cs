@@ -68,9 +68,9 @@ public sealed record HandshakeResponse
     [ProtoMember(15)]
     public byte[]? Members { get; init; }
 
-    /// <inheritdoc cref="Bootstrap.PeerInfo.UnservedAddresses"/>
+    /// <inheritdoc cref="Bootstrap.PeerInfo.UnboundAddresses"/>
     [ProtoMember(16)]
-    public ImmutableArray<string> UnservedAddresses { get; init; } = [];
+    public ImmutableArray<string> UnboundAddresses { get; init; } = [];
 
     /// <inheritdoc cref="Bootstrap.PeerInfo.ExpectsSender"/>
     [ProtoMember(17)]

@@ -38,7 +38,7 @@ internal sealed class SnapshotInstaller(
         }
         else
         {
-            worker.Enqueue(new SkipJob());
+            worker.Enqueue(new SkipSnapshotJob());
             retention.Purge(Math.Min(scheduler.LatestIndex, applier.Last.Index));
         }
     }

@@ -28,10 +28,10 @@ internal sealed record CancelOldSends;
 internal sealed record ReceiveJob(InstallSnapshot Chunk, bool Replaces = false);
 
 /// <summary>Mark this node as quarantined.</summary>
-internal sealed record MarkJob(QuarantineInfo Note);
+internal sealed record MarkQuarantineJob(QuarantineInfo Note);
 
 /// <summary>Remove this node's quarantine mark.</summary>
-internal sealed record UnmarkJob;
+internal sealed record UnmarkQuarantineJob;
 
 /// <summary>The quarantine mark is durable, or could not be written because the disk is full.</summary>
 internal sealed record QuarantineMarked(bool IsDurable);
@@ -61,7 +61,7 @@ internal sealed record ReceiveProgress(NodeId Sender, long Term, EntryId LastInc
 internal sealed record SnapshotNeedsSpace(long NeededBytes);
 
 /// <summary>A received snapshot is complete, checked, and durable under its final name. The next snapshot is not reported until the event loop responds with
-/// <see cref="LoadJob"/> or <see cref="SkipJob"/>.</summary>
+/// <see cref="LoadJob"/> or <see cref="SkipSnapshotJob"/>.</summary>
 internal sealed record SnapshotReceived(NodeId Sender, long Term, SnapshotMetadata Metadata);
 
 /// <summary>Load the state from the newest snapshot.</summary>
@@ -69,7 +69,7 @@ internal sealed record SnapshotReceived(NodeId Sender, long Term, SnapshotMetada
 internal sealed record LoadJob(SnapshotMetadata Metadata, KvStore? Dropped = null);
 
 /// <summary>Do not load the last received snapshot, because this node already has its entries in the log.</summary>
-internal sealed record SkipJob;
+internal sealed record SkipSnapshotJob;
 
 /// <summary>How much of a snapshot is loaded.</summary>
 internal sealed record LoadProgress(EntryId LastIncluded, long DoneBytes);

@@ -224,13 +224,13 @@ public sealed class SnapshotWorker
                 _receiver.Decided();
                 _loader.Begin(load);
                 break;
-            case SkipJob:
+            case SkipSnapshotJob:
                 _receiver.Decided();
                 break;
-            case MarkJob mark:
+            case MarkQuarantineJob mark:
                 _inputs.AddEvent(new QuarantineMarked(TryMark(mark.Note)));
                 break;
-            case UnmarkJob:
+            case UnmarkQuarantineJob:
                 _quarantine.Remove();
                 _inputs.AddEvent(new QuarantineUnmarked());
                 break;

@@ -6,7 +6,7 @@ namespace RaftStore.Raft.Log;
 /// log ever since the request was made.</remarks>
 internal sealed class DurabilityTracker(long durableIndex)
 {
-    private readonly List<Outstanding> _outstanding = [];
+    private readonly List<PendingWrite> _outstanding = [];
     private long _lastToken;
     private long _lastCompleted;
     private long _lastCompletedMs;
@@ -31,7 +31,7 @@ internal sealed class DurabilityTracker(long durableIndex)
     {
         PersistToken token = NextToken;
         _lastToken = token.Value;
-        _outstanding.Add(new Outstanding(_lastToken, lastIndex, nowMs));
+        _outstanding.Add(new PendingWrite(_lastToken, lastIndex, nowMs));
         if (withHardState)
         {
             HardStateToken = token;
@@ -63,7 +63,7 @@ internal sealed class DurabilityTracker(long durableIndex)
         DurableIndex = Math.Min(DurableIndex, index - 1);
         for (int i = 0; i < _outstanding.Count; i++)
         {
-            Outstanding request = _outstanding[i];
+            PendingWrite request = _outstanding[i];
             _outstanding[i] = request with { LastIndex = Math.Min(request.LastIndex, index - 1) };
         }
     }
@@ -71,5 +71,5 @@ internal sealed class DurabilityTracker(long durableIndex)
     /// <summary>Records that a durable snapshot holds everything up to <paramref name="index"/>.</summary>
     public void Covered(long index) => DurableIndex = Math.Max(DurableIndex, index);
 
-    private readonly record struct Outstanding(long Token, long LastIndex, long RequestedMs);
+    private readonly record struct PendingWrite(long Token, long LastIndex, long RequestedMs);
 }

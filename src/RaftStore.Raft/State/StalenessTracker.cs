@@ -7,8 +7,8 @@ internal sealed class StalenessTracker(long startMs)
 {
     // Two bounds are pending: the next one to take effect, and the newest. If we kept only the newest, every heartbeat would raise the index, and a node that
     // applies slowly would never reach that index.
-    private Bound? _next;
-    private Bound? _newest;
+    private StalenessBound? _next;
+    private StalenessBound? _newest;
 
     /// <summary>The applied state holds everything acknowledged before this monotonic time; -1 if that was never known.</summary>
     public long AsOfMs { get; private set; } = -1;
@@ -22,7 +22,7 @@ internal sealed class StalenessTracker(long startMs)
             return;
         }
 
-        var bound = new Bound(asOfMs, commitIndex);
+        var bound = new StalenessBound(asOfMs, commitIndex);
         if (_next is not { } next || commitIndex <= next.CommitIndex)
         {
             // No bound is pending, or the new bound needs no higher commit index than the pending bound. Use the new bound.
@@ -50,5 +50,5 @@ internal sealed class StalenessTracker(long startMs)
     /// <summary>Records that the applied state is known to hold everything acknowledged before <paramref name="asOfMs"/>.</summary>
     public void Prove(long asOfMs) => AsOfMs = Math.Max(AsOfMs, asOfMs);
 
-    private readonly record struct Bound(long AsOfMs, long CommitIndex);
+    private readonly record struct StalenessBound(long AsOfMs, long CommitIndex);
 }

@@ -98,7 +98,7 @@ internal sealed class ClientConnections
         if (permits.IsGranted)
         {
             using CancellationTokenRegistration abort = AbortOnFailure(connection);
-            using OpeningConnection opening = new(connection);
+            using PendingConnection opening = new(connection);
             await (_node.ClientCertificates is null ? Http2Detection.DetectAsync(connection, KeepAliveTimeout) : Task.CompletedTask);
             await next(connection);
         }
@@ -113,7 +113,7 @@ internal sealed class ClientConnections
 
     private Task StartHttpAsync(ConnectionContext connection, ConnectionDelegate next)
     {
-        connection.Features.GetRequiredFeature<OpeningConnection>().Dispose();
+        connection.Features.GetRequiredFeature<PendingConnection>().Dispose();
         Http2Input.Attach(connection, MaxStreams, _log);
         return next(connection);
     }

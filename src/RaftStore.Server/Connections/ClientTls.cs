@@ -17,7 +17,7 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
     private const int IdleMs = 1000;
 
     /// <summary>True if the CA of the client's certificate was removed, so the connection should close after this request.</summary>
-    public static bool IsDistrusted(HttpContext context) => context.Features.Get<Trusted>() is { End.IsCancellationRequested: true };
+    public static bool IsDistrusted(HttpContext context) => context.Features.Get<CertificateFeature>() is { End.IsCancellationRequested: true };
 
     /// <summary>Adds TLS to a listening address.</summary>
     public void AddTo(ListenOptions endpoint)
@@ -31,7 +31,7 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
         endpoint.Use(next => connection =>
         {
             InputOf(connection).IsInHandshake = false;
-            return connection.Features.Get<Trusted>() is { } trusted ? CloseIfDistrustedAsync(connection, next, trusted.End) : next(connection);
+            return connection.Features.Get<CertificateFeature>() is { } trusted ? CloseIfDistrustedAsync(connection, next, trusted.End) : next(connection);
         });
     }
 
@@ -60,7 +60,7 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
                     return !settings.RequiresClientCertificates;
                 }
 
-                connection.Features.Set(new Trusted(files.Trust.EndOf(chain)));
+                connection.Features.Set(new CertificateFeature(files.Trust.EndOf(chain)));
                 return TrustAnchors.FaultsOf(chain) == X509ChainStatusFlags.NoError;
             },
         };
@@ -91,5 +91,5 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
     }
 
     /// <summary>Marks a connection whose client presented a certificate.</summary>
-    private sealed record Trusted(CancellationToken End);
+    private sealed record CertificateFeature(CancellationToken End);
 }

@@ -38,7 +38,7 @@ internal static class ServerApp
     /// <summary>If a body or a response is transferred more slowly than this, the server aborts it after a grace period.</summary>
     private static readonly MinDataRate SlowestRate = new(bytesPerSecond: 1024, gracePeriod: TimeSpan.FromSeconds(5));
 
-    private static readonly Encoding Digits = new DigitsEncoding();
+    private static readonly Encoding Digits = new ContentLengthEncoding();
     private static readonly Encoding Authority = new AuthorityEncoding();
 
     /// <summary>Builds the app without starting it or writing to disk.</summary>

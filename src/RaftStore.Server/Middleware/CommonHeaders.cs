@@ -12,7 +12,7 @@ internal sealed class CommonHeaders(NodeService node, ServerSettings settings)
     private const string TermHeader = "RaftStore-Term";
 
     /// <summary>Cached header values for the leader and the term. They change only after an election or a membership change.</summary>
-    private LeaderTexts _texts = LeaderTexts.Unknown;
+    private LeaderHeaderCache _texts = LeaderHeaderCache.Unknown;
 
     /// <summary>The id of this node's cluster, which never changes; null until the cluster is bootstrapped.</summary>
     private string? _clusterText;
@@ -26,7 +26,7 @@ internal sealed class CommonHeaders(NodeService node, ServerSettings settings)
     /// <summary>Sets the headers, with the revision that the response refers to.</summary>
     public void Apply(HttpResponse response, long revision)
     {
-        LeaderTexts texts = Current();
+        LeaderHeaderCache texts = Current();
         IHeaderDictionary headers = response.Headers;
         headers[RevisionHeader] = revision.ToString(CultureInfo.InvariantCulture);
         headers[NodeHeader] = settings.Name;
@@ -45,12 +45,12 @@ internal sealed class CommonHeaders(NodeService node, ServerSettings settings)
     /// <summary>The leader's name, or null if none is known.</summary>
     public string? LeaderName => Current().LeaderName;
 
-    private LeaderTexts Current()
+    private LeaderHeaderCache Current()
     {
-        LeaderTexts texts = _texts;
+        LeaderHeaderCache texts = _texts;
         if (node.StatusOrNull is { } status && !texts.Matches(status))
         {
-            texts = new LeaderTexts(status);
+            texts = new LeaderHeaderCache(status);
             _texts = texts;
         }
 

@@ -27,7 +27,7 @@ internal sealed class RequestBodyBudget : IDisposable
     private readonly Lock _gate = new();
 
     /// <summary>The arriving bodies, ordered by their last progress, oldest first.</summary>
-    private readonly LinkedList<ArrivingBody> _bodies = new();
+    private readonly LinkedList<PendingBody> _bodies = new();
 
     private readonly Dictionary<IPAddress, long> _bytesByClient = [];
     private long _bytes;
@@ -67,7 +67,7 @@ internal sealed class RequestBodyBudget : IDisposable
 
     /// <summary>Reserves memory for more of a body, if necessary by aborting another body.</summary>
     /// <returns>False if there is no memory now, or this body itself was aborted.</returns>
-    public bool TryReserve(ArrivingBody body, int bytes)
+    public bool TryReserve(PendingBody body, int bytes)
     {
         if (body.Node.List is null && body.AbortReason is null && _isShortOfMemory())
         {
@@ -105,7 +105,7 @@ internal sealed class RequestBodyBudget : IDisposable
     }
 
     /// <summary>Records how much of a body has arrived.</summary>
-    public void Advance(ArrivingBody body, int valueBytes)
+    public void Advance(PendingBody body, int valueBytes)
     {
         if (valueBytes - body.BytesAtProgress < StepBytes)
         {
@@ -125,7 +125,7 @@ internal sealed class RequestBodyBudget : IDisposable
     }
 
     /// <summary>Stops tracking a body: it is complete, or its request has ended.</summary>
-    public void Leave(ArrivingBody body)
+    public void Leave(PendingBody body)
     {
         // Only the body's own request adds the body to the list, so this check needs no lock.
         if (body.Node.List is not null)
@@ -149,9 +149,9 @@ internal sealed class RequestBodyBudget : IDisposable
         }
     }
 
-    private ArrivingBody? FindVictim(ArrivingBody newcomer, int bytes)
+    private PendingBody? FindVictim(PendingBody newcomer, int bytes)
     {
-        ArrivingBody? slowest = _bodies.FirstOrDefault(body => body != newcomer);
+        PendingBody? slowest = _bodies.FirstOrDefault(body => body != newcomer);
         if (slowest is null || HasStalledFor(slowest, StallTimeoutUnderPressure))
         {
             return slowest;
@@ -163,9 +163,9 @@ internal sealed class RequestBodyBudget : IDisposable
         return held > _bytesByClient.GetValueOrDefault(newcomer.Client) + bytes ? _bodies.First(body => body.Client.Equals(client)) : null;
     }
 
-    private bool HasStalledFor(ArrivingBody body, TimeSpan timeout) => _time.GetElapsedTime(body.ProgressTimestamp) >= timeout;
+    private bool HasStalledFor(PendingBody body, TimeSpan timeout) => _time.GetElapsedTime(body.ProgressTimestamp) >= timeout;
 
-    private void Abort(ArrivingBody body, ProblemType type, string why)
+    private void Abort(PendingBody body, ProblemType type, string why)
     {
         body.AbortReason = new Problem(type, why);
         Remove(body);
@@ -174,7 +174,7 @@ internal sealed class RequestBodyBudget : IDisposable
         body.Reader.CancelPendingRead();
     }
 
-    private void Add(ArrivingBody body, long bytes)
+    private void Add(PendingBody body, long bytes)
     {
         body.ReservedBytes += bytes;
         _bytes += bytes;
@@ -189,7 +189,7 @@ internal sealed class RequestBodyBudget : IDisposable
         }
     }
 
-    private void Remove(ArrivingBody body)
+    private void Remove(PendingBody body)
     {
         if (body.Node.List is not null)
         {

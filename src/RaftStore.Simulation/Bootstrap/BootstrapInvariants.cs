@@ -11,12 +11,12 @@ internal sealed class BootstrapInvariants(World world)
     private const long RememberedUs = PeerDiscovery.ForgottenAfterMs * 1000 / 2;
 
     private readonly SortedDictionary<string, NodeIdentity> _durable = new(StringComparer.Ordinal);
-    private readonly SortedDictionary<ulong, Bootstrapped> _formed = [];
-    private readonly SortedDictionary<string, Moment> _firm = new(StringComparer.Ordinal);
+    private readonly SortedDictionary<ulong, BootstrappedCluster> _formed = [];
+    private readonly SortedDictionary<string, Timestamp> _firm = new(StringComparer.Ordinal);
     private readonly List<(string Caller, int CallerIncarnation, string Asked, int CalleeIncarnation, long AtUs)> _asks = [];
 
     /// <summary>Called when a machine has chosen the initial members.</summary>
-    public void OnMembersChosen(BootstrappingNode node) => _firm[node.Name] = new Moment(node.Incarnation, world.Events.NowUs);
+    public void OnMembersChosen(BootstrappingNode node) => _firm[node.Name] = new Timestamp(node.Incarnation, world.Events.NowUs);
 
     /// <summary>Called when a machine that is still discovering peers receives a probe, and so learns of the caller.</summary>
     public void Asked(string caller, int callerIncarnation, BootstrappingNode asked)
@@ -57,7 +57,7 @@ internal sealed class BootstrapInvariants(World world)
     }
 
     /// <summary>Whether a majority of the cluster's initial members ever recorded on disk that the cluster is formed.</summary>
-    public bool HasMajority(ClusterId cluster) => _formed.TryGetValue(cluster.Value, out Bootstrapped? founded) && founded.HasMajority;
+    public bool HasMajority(ClusterId cluster) => _formed.TryGetValue(cluster.Value, out BootstrappedCluster? founded) && founded.HasMajority;
 
     private void CheckList(BootstrappingNode node, NodeIdentity identity)
     {
@@ -76,9 +76,9 @@ internal sealed class BootstrapInvariants(World world)
 
     private void NoteBootstrapped(string name, NodeIdentity identity)
     {
-        if (!_formed.TryGetValue(identity.Cluster.Value, out Bootstrapped? founded))
+        if (!_formed.TryGetValue(identity.Cluster.Value, out BootstrappedCluster? founded))
         {
-            _formed.Add(identity.Cluster.Value, founded = new Bootstrapped(identity.Cluster, identity.InitialMembers));
+            _formed.Add(identity.Cluster.Value, founded = new BootstrappedCluster(identity.Cluster, identity.InitialMembers));
         }
 
         Require.That(InitialCluster.AreEqual(founded.List, identity.InitialMembers),
@@ -86,7 +86,7 @@ internal sealed class BootstrapInvariants(World world)
         founded.Formed.Add(name);
         if (founded.HasMajority)
         {
-            foreach (Bootstrapped other in _formed.Values.Where(other => other != founded && other.HasMajority))
+            foreach (BootstrappedCluster other in _formed.Values.Where(other => other != founded && other.HasMajority))
             {
                 CheckApart(founded, other);
             }
@@ -94,7 +94,7 @@ internal sealed class BootstrapInvariants(World world)
     }
 
     // Two clusters may bootstrap only if their initial members could not have known about each other.
-    private void CheckApart(Bootstrapped one, Bootstrapped other)
+    private void CheckApart(BootstrappedCluster one, BootstrappedCluster other)
     {
         Require.That(
             !one.List.Voters.Any(member => other.List.FindByName(member.Name) is not null),
@@ -104,12 +104,12 @@ internal sealed class BootstrapInvariants(World world)
         world.Coverage.Hit("two clusters bootstrapped by machines that never met");
     }
 
-    private void CheckNeverAsked(Bootstrapped one, Bootstrapped other)
+    private void CheckNeverAsked(BootstrappedCluster one, BootstrappedCluster other)
     {
         foreach ((string caller, int callerIncarnation, string asked, int calleeIncarnation, long atUs) in _asks)
         {
             bool isBetween = one.List.FindByName(caller) is not null && other.List.FindByName(asked) is not null;
-            bool knew = isBetween && _firm.TryGetValue(caller, out Moment mine) && _firm.TryGetValue(asked, out Moment theirs)
+            bool knew = isBetween && _firm.TryGetValue(caller, out Timestamp mine) && _firm.TryGetValue(asked, out Timestamp theirs)
                 && mine.Incarnation == callerIncarnation && theirs.Incarnation == calleeIncarnation && atUs < mine.AtUs && mine.AtUs - atUs < RememberedUs;
             Require.That(!knew,
                 $"two clusters are bootstrapped, {one.Cluster} by {Describe(one.List)} and {other.Cluster} by {Describe(other.List)}, although {caller} had "
@@ -120,9 +120,9 @@ internal sealed class BootstrapInvariants(World world)
     private static string Describe(Configuration? list) => list is null
         ? "nobody" : string.Join(',', list.Voters.Select(member => $"{member.Id}={member.Name}"));
 
-    private readonly record struct Moment(int Incarnation, long AtUs);
+    private readonly record struct Timestamp(int Incarnation, long AtUs);
 
-    private sealed record Bootstrapped(ClusterId Cluster, Configuration List)
+    private sealed record BootstrappedCluster(ClusterId Cluster, Configuration List)
     {
         public SortedSet<string> Formed { get; } = new(StringComparer.Ordinal);
 

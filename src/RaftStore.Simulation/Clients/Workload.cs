@@ -22,7 +22,7 @@ internal sealed class Workload
     private readonly World _world;
     private readonly RandomStream _random;
     private readonly List<SimulatedClient> _clients = [];
-    private readonly List<Waiting> _waiting = [];
+    private readonly List<WaitingClients> _waiting = [];
     private readonly SimulatedWatcher[] _watchers;
     private readonly PastRevisions _past = new();
     private long _values;
@@ -90,10 +90,10 @@ internal sealed class Workload
     {
         while (_waiting.Count <= machine.Number)
         {
-            _waiting.Add(new Waiting());
+            _waiting.Add(new WaitingClients());
         }
 
-        Waiting waiting = _waiting[machine.Number];
+        WaitingClients waiting = _waiting[machine.Number];
         waiting.Clients.Add(client);
         waiting.ResponsesSeen = -1;
     }
@@ -112,7 +112,7 @@ internal sealed class Workload
         }
 
         // Poll the clients only if the machine's response count has changed or a new request was sent. A new request may complete at once.
-        Waiting waiting = _waiting[machine.Number];
+        WaitingClients waiting = _waiting[machine.Number];
         long responses = machine.Replica!.ResponseCount;
         if (waiting.ResponsesSeen != responses)
         {
@@ -126,7 +126,7 @@ internal sealed class Workload
         if (machine.Number < _waiting.Count)
         {
             List<SimulatedClient> left = _waiting[machine.Number].Clients;
-            _waiting[machine.Number] = new Waiting();
+            _waiting[machine.Number] = new WaitingClients();
             left.ForEach(client => client.MachineEnded());
         }
     }
@@ -244,7 +244,7 @@ internal sealed class Workload
         => string.Create(CultureInfo.InvariantCulture, $"value{++_values}").PadRight(_random.OneIn(20) ? 2000 : 12 + _random.Below(80), '.');
 
     /// <summary>The clients that wait for one machine.</summary>
-    private sealed class Waiting
+    private sealed class WaitingClients
     {
         public List<SimulatedClient> Clients { get; } = [];
 

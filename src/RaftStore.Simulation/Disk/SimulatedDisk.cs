@@ -264,7 +264,7 @@ public sealed class SimulatedDisk : IFileSystem
     public IDisposable? TryLock(string path)
     {
         SimulatedFile file = Find(path) as SimulatedFile ?? Create(path);
-        return _locks.Add(file) ? new Unlocker(this, file) : null;
+        return _locks.Add(file) ? new FileLock(this, file) : null;
     }
 
     /// <summary>Makes a file durable.</summary>
@@ -352,7 +352,7 @@ public sealed class SimulatedDisk : IFileSystem
     // A file may have two names, or no durable name yet. Each file is visited once, in an order that depends only on names.
     private List<SimulatedFile> AllFiles() => [.. _root.AllFiles(durable: true).Concat(_root.AllFiles(durable: false)).Distinct()];
 
-    private sealed class Unlocker(SimulatedDisk disk, SimulatedFile file) : IDisposable
+    private sealed class FileLock(SimulatedDisk disk, SimulatedFile file) : IDisposable
     {
         public void Dispose() => disk._locks.Remove(file);
     }

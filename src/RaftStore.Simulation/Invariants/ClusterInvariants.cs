@@ -21,7 +21,7 @@ internal sealed class ClusterInvariants
     private readonly ConfigurationInvariants _configurations;
     private readonly Dictionary<long, NodeId> _leaders = [];
     private readonly Dictionary<long, UInt128> _hashes = [];
-    private readonly Dictionary<NodeId, Observed> _last = [];
+    private readonly Dictionary<NodeId, ObservedStatus> _last = [];
     private readonly Dictionary<NodeId, (long Taken, long Installed, DamagedSnapshot? Damaged)> _snapshots = [];
 
     public ClusterInvariants(World world)
@@ -101,7 +101,7 @@ internal sealed class ClusterInvariants
     /// <summary>Called when a process has started from the contents of its disk.</summary>
     public void Started(SimulatedMachine machine)
     {
-        bool isBehind = _last.Remove(machine.Id, out Observed before) && before.Applied > machine.Replica!.Core.LastEntry.Index;
+        bool isBehind = _last.Remove(machine.Id, out ObservedStatus before) && before.Applied > machine.Replica!.Core.LastEntry.Index;
         Coverage.Hit("node restarted without entries it had applied", isBehind ? 1 : 0);
         _snapshots.Remove(machine.Id);
         _messages.Started(machine);
@@ -115,12 +115,12 @@ internal sealed class ClusterInvariants
     public void AfterIteration(SimulatedMachine machine)
     {
         RaftNode core = machine.Replica!.Core;
-        Observed before = _last.GetValueOrDefault(machine.Id);
+        ObservedStatus before = _last.GetValueOrDefault(machine.Id);
         Kv.Reads.KvView? view = machine.Replica.View;
         Require.That(view is not null || core.Role == RaftRole.Follower, $"{machine.Id} is {core.Role} of term {core.Term} while it has no state");
 
         // While a snapshot is loading, the node has no state to observe. Keep the earlier values for the next check.
-        Observed now = view is null
+        ObservedStatus now = view is null
             ? before with { Role = core.Role, Term = core.Term, Commit = core.CommitIndex }
             : new(core.Role, core.Term, core.CommitIndex, core.AppliedIndex, view.AppliedIndex, view.Revision, view.CompactedRevision);
         NoteSnapshots(machine);
@@ -179,7 +179,7 @@ internal sealed class ClusterInvariants
 
     // I5: term, commit, applied, revision and compacted revision never decrease within one incarnation of a process. A restart may lower the commit index and
     // the values that depend on it, but not below their durable values. Started checks restarts.
-    private static void CheckMonotony(NodeId id, Observed before, Observed now)
+    private static void CheckMonotony(NodeId id, ObservedStatus before, ObservedStatus now)
     {
         Require.That(now.Term >= before.Term, $"{id} goes back from term {before.Term} to {now.Term}");
         Require.That(now.Commit >= before.Commit, $"{id} goes back from commit index {before.Commit} to {now.Commit}");
@@ -190,7 +190,7 @@ internal sealed class ClusterInvariants
     }
 
     // A node applies only committed entries, and commits only entries that it has. Its own disk may be behind: see DurabilityInvariants.AppliedEarly.
-    private static void CheckOrder(NodeId id, RaftNode core, Observed now)
+    private static void CheckOrder(NodeId id, RaftNode core, ObservedStatus now)
     {
         Require.That(now.Commit <= core.LastEntry.Index, $"{id} has commit index {now.Commit} in a log that ends in {core.LastEntry}");
         Require.That(now.Applied <= now.Commit, $"{id} applied {now.Applied} with commit index {now.Commit}");
@@ -237,7 +237,7 @@ internal sealed class ClusterInvariants
         _snapshots[machine.Id] = now;
     }
 
-    private void ChangedRole(SimulatedMachine machine, RaftRole before, Observed now)
+    private void ChangedRole(SimulatedMachine machine, RaftRole before, ObservedStatus now)
     {
         _world.Trace.Print(now.Role switch
         {
@@ -283,5 +283,5 @@ internal sealed class ClusterInvariants
         }
     }
 
-    private readonly record struct Observed(RaftRole Role, long Term, long Commit, long Applied, long ViewIndex, long Revision, long Compacted);
+    private readonly record struct ObservedStatus(RaftRole Role, long Term, long Commit, long Applied, long ViewIndex, long Revision, long Compacted);
 }

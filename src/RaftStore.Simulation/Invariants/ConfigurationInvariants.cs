@@ -11,7 +11,7 @@ internal sealed class ConfigurationInvariants
     private readonly ClusterInvariants _invariants;
     private readonly SortedList<long, Configuration> _committed = [];
     private readonly Dictionary<NodeId, string> _names = [];
-    private readonly Dictionary<NodeId, Seen> _seen = [];
+    private readonly Dictionary<NodeId, LastSeen> _seen = [];
     private readonly SortedSet<string> _neverAdded = new(StringComparer.Ordinal);
     private readonly HashSet<string> _told = new(StringComparer.Ordinal);
     private long _committedTerm;
@@ -29,7 +29,7 @@ internal sealed class ConfigurationInvariants
     public (long Index, Configuration Configuration) Committed { get; private set; }
 
     /// <summary>The configuration that was last active on the given member's machine, even if the machine is now down.</summary>
-    public (long Index, Configuration Configuration)? LastOf(NodeId id) => _seen.TryGetValue(id, out Seen? seen) ? (seen.Index, seen.Configuration) : null;
+    public (long Index, Configuration Configuration)? LastOf(NodeId id) => _seen.TryGetValue(id, out LastSeen? seen) ? (seen.Index, seen.Configuration) : null;
 
     /// <summary>Called when a batch with a configuration is committed. The commit happened in the given term or earlier.</summary>
     public void Commit(EntryBatch batch, long term)
@@ -55,7 +55,7 @@ internal sealed class ConfigurationInvariants
     public void AfterIteration(SimulatedMachine machine)
     {
         RaftNode core = machine.Replica!.Core;
-        Seen before = _seen[machine.Id];
+        LastSeen before = _seen[machine.Id];
         bool isSame = before.Role == core.Role && before.Term == core.Term && before.Commit == core.CommitIndex && before.Index == core.ConfigurationIndex
             && before.AppliedIndex == core.AppliedIndex && ReferenceEquals(before.Applied, core.AppliedConfiguration);
         if (isSame)
@@ -63,7 +63,7 @@ internal sealed class ConfigurationInvariants
             return;
         }
 
-        Seen now = Look(machine);
+        LastSeen now = Look(machine);
         _seen[machine.Id] = now;
         if (now.Role == RaftRole.Leader)
         {
@@ -124,7 +124,7 @@ internal sealed class ConfigurationInvariants
 
     /// <summary>True if a machine's newly installed snapshot changed its applied configuration.</summary>
     public bool HasNewMembers(SimulatedMachine machine)
-        => _seen.TryGetValue(machine.Id, out Seen? before) && !AreEqual(before.Applied, machine.Replica!.Core.AppliedConfiguration);
+        => _seen.TryGetValue(machine.Id, out LastSeen? before) && !AreEqual(before.Applied, machine.Replica!.Core.AppliedConfiguration);
 
     /// <summary>True if the configuration in the machine's new snapshot came from an installed snapshot, not from the machine's log.</summary>
     public bool IsOfSecondGeneration(SimulatedMachine machine)
@@ -136,10 +136,10 @@ internal sealed class ConfigurationInvariants
             + $"{(configuration.Learners.IsEmpty ? "no learners" : $"learners {string.Join(',', configuration.Learners.Select(learner => learner.Id))}")}, "
             + $"next id {configuration.NextId}";
 
-    private static Seen Look(SimulatedMachine machine)
+    private static LastSeen Look(SimulatedMachine machine)
     {
         RaftNode core = machine.Replica!.Core;
-        return new Seen(core.Role, core.Term, core.CommitIndex, core.ConfigurationIndex, core.Configuration, core.AppliedIndex, core.AppliedConfiguration);
+        return new LastSeen(core.Role, core.Term, core.CommitIndex, core.ConfigurationIndex, core.Configuration, core.AppliedIndex, core.AppliedConfiguration);
     }
 
     private void Commit(long index, Configuration configuration)
@@ -182,7 +182,7 @@ internal sealed class ConfigurationInvariants
     }
 
     // Checks that the leader's commits and membership changes since the last check were allowed.
-    private void CheckLeader(SimulatedMachine machine, Seen before, Seen now)
+    private void CheckLeader(SimulatedMachine machine, LastSeen before, LastSeen now)
     {
         NodeId id = machine.Id;
         RaftNode core = machine.Replica!.Core;
@@ -318,7 +318,7 @@ internal sealed class ConfigurationInvariants
     private static bool AreEqual(Configuration one, Configuration other)
         => ReferenceEquals(one, other) || ConfigurationCodec.Encode(one).AsSpan().SequenceEqual(ConfigurationCodec.Encode(other));
 
-    private void NoteCoverage(NodeId id, Seen before, Seen now)
+    private void NoteCoverage(NodeId id, LastSeen before, LastSeen now)
     {
         _invariants.Coverage.Hit("joint configuration entered", now.Configuration.IsJoint && !before.Configuration.IsJoint ? 1 : 0);
         _invariants.Coverage.Hit("uncommitted change reverted", now.Index < before.Index ? 1 : 0);
@@ -334,5 +334,5 @@ internal sealed class ConfigurationInvariants
         }
     }
 
-    private sealed record Seen(RaftRole Role, long Term, long Commit, long Index, Configuration Configuration, long AppliedIndex, Configuration Applied);
+    private sealed record LastSeen(RaftRole Role, long Term, long Commit, long Index, Configuration Configuration, long AppliedIndex, Configuration Applied);
 }

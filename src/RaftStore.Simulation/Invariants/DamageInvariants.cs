@@ -44,8 +44,8 @@ internal sealed class DamageInvariants
             return;
         }
 
-        Found whole = Recover(machine.Disk.CopyAsSeen());
-        Found found;
+        RecoveredState whole = Recover(machine.Disk.CopyAsSeen());
+        RecoveredState found;
         try
         {
             found = Recover(harmed);
@@ -82,16 +82,16 @@ internal sealed class DamageInvariants
         _world.Coverage.Hit($"damaged {damage.Region} repaired or harmless");
     }
 
-    private static Found Recover(SimulatedDisk disk)
+    private static RecoveredState Recover(SimulatedDisk disk)
     {
         using DataDirectory directory = DataDirectory.Open(disk, SimulatedMachine.DataPath);
         NodeIdentity identity = directory.Identity ?? throw new SimulationFailureException("a damaged directory is accepted as an empty one");
         RecoveredNode recovered = NodeRecovery.Recover(disk, directory, identity, SimulatedMachine.Wal, nowMs: 0, () => 0);
         using WriteAheadLog log = recovered.Log;
-        return new Found(recovered.Start.Initial, recovered.Start.Store.Current.Hash);
+        return new RecoveredState(recovered.Start.Initial, recovered.Start.Store.Current.Hash);
     }
 
-    private sealed record Found(RaftInitialState Start, string StateHash)
+    private sealed record RecoveredState(RaftInitialState Start, string StateHash)
     {
         public long LastIndex => Start.Batches.Count == 0 ? Start.Base.Index : Start.Batches[^1].LastIndex;
     }

@@ -7,18 +7,18 @@ namespace RaftStore.Simulation.Invariants;
 /// <summary>Invariants of the logs in memory.</summary>
 internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationInvariants configurations, ModelInvariants model)
 {
-    private readonly Dictionary<(long FirstIndex, long Term), Known> _known = [];
+    private readonly Dictionary<(long FirstIndex, long Term), KnownBatch> _known = [];
     private readonly Dictionary<EntryId, EntryBatch> _byEnd = [];
-    private readonly SortedDictionary<long, Committed> _committed = [];
-    private readonly Dictionary<NodeId, Seen> _seen = [];
+    private readonly SortedDictionary<long, CommittedBatch> _committed = [];
+    private readonly Dictionary<NodeId, ObservedLog> _seen = [];
 
     public void Look(SimulatedMachine machine, bool everything)
     {
         RaftNode core = machine.Replica!.Core;
         RaftLog log = core.Log;
-        if (!_seen.TryGetValue(machine.Id, out Seen? seen))
+        if (!_seen.TryGetValue(machine.Id, out ObservedLog? seen))
         {
-            _seen.Add(machine.Id, seen = new Seen());
+            _seen.Add(machine.Id, seen = new ObservedLog());
         }
 
         NoteTruncation(seen, log, core.DurableIndex);
@@ -44,7 +44,7 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
     {
         RaftNode core = machine.Replica!.Core;
         RaftLog log = core.Log;
-        foreach ((long firstIndex, Committed committed) in _committed)
+        foreach ((long firstIndex, CommittedBatch committed) in _committed)
         {
             if (firstIndex <= log.Base.Index || committed.Term >= core.Term)
             {
@@ -71,14 +71,14 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
     // I2: entries with the same index and term have the same batch and the same previous entry. By induction, the logs match up to that entry.
     private void CheckMatching(NodeId id, EntryBatch batch, EntryId before)
     {
-        Known here = new(batch.LastIndex, batch.Crc, before);
+        KnownBatch here = new(batch.LastIndex, batch.Crc, before);
         if (_known.TryAdd((batch.FirstIndex, batch.Term), here))
         {
             _byEnd[batch.Last] = batch;
         }
         else
         {
-            Known there = _known[(batch.FirstIndex, batch.Term)];
+            KnownBatch there = _known[(batch.FirstIndex, batch.Term)];
             Require.That(there == here,
                 $"{id} holds {batch} with checksum {batch.Crc:x8} after {before}, but elsewhere it ended in {there.LastIndex} with checksum "
                 + $"{there.Crc:x8} after {there.Before}");
@@ -93,13 +93,13 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         List<EntryBatch> news = [];
         while (_byEnd.TryGetValue(end, out EntryBatch? batch))
         {
-            if (_committed.TryGetValue(batch.FirstIndex, out Committed? first))
+            if (_committed.TryGetValue(batch.FirstIndex, out CommittedBatch? first))
             {
                 Require.That(first.Batch.Crc == batch.Crc, $"{id} commits {batch}, but {first.Batch} was committed there");
                 break;
             }
 
-            _committed.Add(batch.FirstIndex, new Committed(batch, term));
+            _committed.Add(batch.FirstIndex, new CommittedBatch(batch, term));
             news.Add(batch);
             end = _known[(batch.FirstIndex, batch.Term)].Before;
         }
@@ -117,7 +117,7 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
     }
 
     // I9 when entries are replaced while they are still being written: the durable index must refer to the new entries on disk, not to the replaced entries.
-    private void CheckDurable(Seen seen, SimulatedMachine machine, RaftNode core)
+    private void CheckDurable(ObservedLog seen, SimulatedMachine machine, RaftNode core)
     {
         if (!seen.IsTruncatedWhileWriting || machine.IsDamaged)
         {
@@ -141,7 +141,7 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         }
     }
 
-    private void NoteTruncation(Seen seen, RaftLog log, long durableIndex)
+    private void NoteTruncation(ObservedLog seen, RaftLog log, long durableIndex)
     {
         EntryId end = seen.End;
         if (end == log.Last)
@@ -162,7 +162,7 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
     }
 
     /// <summary>The last observed state of a member's log.</summary>
-    private sealed class Seen
+    private sealed class ObservedLog
     {
         /// <summary>The last entry of the log.</summary>
         public EntryId End { get; set; }
@@ -180,7 +180,7 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         public bool IsTruncatedWhileWriting { get; set; }
     }
 
-    private sealed record Committed(EntryBatch Batch, long Term);
+    private sealed record CommittedBatch(EntryBatch Batch, long Term);
 
-    private readonly record struct Known(long LastIndex, uint Crc, EntryId Before);
+    private readonly record struct KnownBatch(long LastIndex, uint Crc, EntryId Before);
 }

@@ -8,7 +8,7 @@ namespace RaftStore.Simulation.Invariants;
 /// <summary>I5, for the indexes that commits depend on: a node's durable index and a leader's match indexes never decrease.</summary>
 internal sealed class ProgressInvariants
 {
-    private readonly Dictionary<NodeId, Seen> _seen = [];
+    private readonly Dictionary<NodeId, ObservedProgress> _seen = [];
 
     /// <summary>Called when a process has started; the state of the previous process is lost.</summary>
     public void Started(SimulatedMachine machine) => _seen.Remove(machine.Id);
@@ -17,9 +17,9 @@ internal sealed class ProgressInvariants
     public void AfterIteration(SimulatedMachine machine)
     {
         RaftNode core = machine.Replica!.Core;
-        if (!_seen.TryGetValue(machine.Id, out Seen? seen))
+        if (!_seen.TryGetValue(machine.Id, out ObservedProgress? seen))
         {
-            _seen.Add(machine.Id, seen = new Seen());
+            _seen.Add(machine.Id, seen = new ObservedProgress());
         }
 
         CheckDurable(machine.Id, seen, core);
@@ -27,7 +27,7 @@ internal sealed class ProgressInvariants
     }
 
     // Only entries removed from the log stop being durable, and committed entries are never removed.
-    private static void CheckDurable(NodeId id, Seen seen, RaftNode core)
+    private static void CheckDurable(NodeId id, ObservedProgress seen, RaftNode core)
     {
         long durable = core.DurableIndex;
         if (durable < seen.Durable)
@@ -42,7 +42,7 @@ internal sealed class ProgressInvariants
     }
 
     // Member ids are never reused, so a follower seen twice in one term was a member in between. Its match index must not decrease.
-    private static void CheckMatches(NodeId id, Seen seen, RaftNode core)
+    private static void CheckMatches(NodeId id, ObservedProgress seen, RaftNode core)
     {
         ReadOnlySpan<Progress> followers = core.Followers;
         bool isSameTerm = seen.Term == core.Term;
@@ -62,7 +62,7 @@ internal sealed class ProgressInvariants
     }
 
     /// <summary>The state observed in one incarnation of a process.</summary>
-    private sealed class Seen
+    private sealed class ObservedProgress
     {
         public long Durable { get; set; }
 

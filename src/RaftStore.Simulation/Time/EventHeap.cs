@@ -12,7 +12,7 @@ public sealed class EventHeap
     private readonly RandomStream _tieBreaks;
 
     // Actions are stored outside the heap array. Heap entries then hold no references, so the garbage collector need not track their moves.
-    private Planned[] _heap = new Planned[64];
+    private ScheduledEvent[] _heap = new ScheduledEvent[64];
     private Action?[] _happenings = new Action?[64];
     private int[] _freePlaces = new int[64];
     private int _placesUsed;
@@ -42,7 +42,7 @@ public sealed class EventHeap
 
         int happening = Count < _placesUsed ? _freePlaces[_placesUsed - Count - 1] : _placesUsed++;
         _happenings[happening] = happen;
-        Planned planned = new(Math.Max(timeUs, NowUs), _tieBreaks.NextBits(), ++_sequence, happening);
+        ScheduledEvent planned = new(Math.Max(timeUs, NowUs), _tieBreaks.NextBits(), ++_sequence, happening);
         int place = Count++;
         while (place > 0 && planned.IsBefore(_heap[(place - 1) / Children]))
         {
@@ -65,7 +65,7 @@ public sealed class EventHeap
             return false;
         }
 
-        Planned next = _heap[0];
+        ScheduledEvent next = _heap[0];
         RemoveFirst();
         NowUs = next.TimeUs;
         Action happen = _happenings[next.Happening]!;
@@ -77,7 +77,7 @@ public sealed class EventHeap
 
     private void RemoveFirst()
     {
-        Planned last = _heap[--Count];
+        ScheduledEvent last = _heap[--Count];
         _heap[Count] = default;
         int place = 0;
         for (int child = 1; child < Count; child = (place * Children) + 1)
@@ -104,10 +104,10 @@ public sealed class EventHeap
         }
     }
 
-    private readonly record struct Planned(long TimeUs, ulong TieBreak, long Sequence, int Happening)
+    private readonly record struct ScheduledEvent(long TimeUs, ulong TieBreak, long Sequence, int Happening)
     {
         [MethodImpl(MethodImplOptions.AggressiveInlining)]
-        public bool IsBefore(in Planned other)
+        public bool IsBefore(in ScheduledEvent other)
         {
             if (TimeUs != other.TimeUs)
             {

@@ -34,7 +34,7 @@ public sealed class LogEndReader(string directory, ClusterId cluster)
     public void Read(IFileSystem files, EntryId snapshot, Func<string, long, bool> isUnchanged)
     {
         // A scan modifies the previous scan's result, so that result must be discarded if the scan fails.
-        EarlierScan? earlier = _scanned is null ? null : new EarlierScan(_scanned, isUnchanged);
+        CachedScan? earlier = _scanned is null ? null : new CachedScan(_scanned, isUnchanged);
         _scanned = null;
         _continuesFromSnapshot = false;
         using HardStateFile hardState = HardStateFile.Open(files, directory, cluster);

@@ -53,7 +53,7 @@ internal sealed class ScannedLog
 /// <param name="Log">The earlier scan's result. The next scan modifies it, so it must be discarded if the next scan fails.</param>
 /// <param name="IsUnchanged">Given a path and a length n, returns true if the file's first n bytes have not changed since the earlier scan. If the file was
 /// shorter than n bytes at that time, the whole file must be unchanged.</param>
-internal readonly record struct EarlierScan(ScannedLog Log, Func<string, long, bool> IsUnchanged);
+internal readonly record struct CachedScan(ScannedLog Log, Func<string, long, bool> IsUnchanged);
 
 /// <summary>Reads the segments at startup. It follows the chain of records starting with the oldest segment, and uses <see cref="RecoveryTable"/> to decide
 /// what the end of the chain means. It changes nothing on the disk.</summary>
@@ -92,7 +92,7 @@ internal sealed class LogScanner
     /// <exception cref="DataDirectoryException">Durable data is damaged or missing.</exception>
     internal static ScannedLog Scan(
         IFileSystem files, string directory, ClusterId cluster, DurableEnd durable, long wantedAfter, long maxTerm, long markStepBytes,
-        EarlierScan? earlier = null, ReplayBuffer? replayBuffer = null)
+        CachedScan? earlier = null, ReplayBuffer? replayBuffer = null)
     {
         LogScanner scanner = new(files, directory, cluster, durable, wantedAfter, replayBuffer);
         List<(long Sequence, SegmentHeader Header, uint Crc)> started = scanner.FindSegmentsInUse();
@@ -219,7 +219,7 @@ internal sealed class LogScanner
 
     /// <summary>Whether this scan can resume where the earlier scan ended. That requires that the segments already read, the term and the epoch are unchanged,
     /// and that the durable end has not moved back.</summary>
-    private bool CanResume(EarlierScan earlier, List<(long Sequence, SegmentHeader Header, uint Crc)> started, long maxTerm)
+    private bool CanResume(CachedScan earlier, List<(long Sequence, SegmentHeader Header, uint Crc)> started, long maxTerm)
     {
         List<LogSegment> segments = earlier.Log.Segments;
         (DurableEnd durable, long term) = earlier.Log.ReadBy;
@@ -356,7 +356,7 @@ internal sealed class LogScanner
     }
 
     /// <summary>Checks whether the first spare file was ever in use. If so, it is a segment whose header is corrupt.</summary>
-    private void CheckSpares(ScannedLog log, EarlierScan? earlier)
+    private void CheckSpares(ScannedLog log, CachedScan? earlier)
     {
         if (log.Spares.Count == 0)
         {

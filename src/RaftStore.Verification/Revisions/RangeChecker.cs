@@ -8,11 +8,11 @@ namespace RaftStore.Verification.Revisions;
 internal sealed class RangeChecker
 {
     private readonly string[] _keys;
-    private readonly Dictionary<string, KeyFacts> _facts;
+    private readonly Dictionary<string, KeyObservations> _facts;
     private readonly ObservedRevisions _revisions;
     private readonly Operation[] _ranges;
 
-    public RangeChecker(IReadOnlyList<Operation> history, Dictionary<string, KeyFacts> facts, ObservedRevisions revisions)
+    public RangeChecker(IReadOnlyList<Operation> history, Dictionary<string, KeyObservations> facts, ObservedRevisions revisions)
     {
         _facts = facts;
         _revisions = revisions;
@@ -47,7 +47,7 @@ internal sealed class RangeChecker
                 {
                     yield return (item.Key, new Contradiction($"a range showed '{Short(item.Key)}', which lies outside it", range));
                 }
-                else if (_facts.TryGetValue(item.Key, out KeyFacts? facts))
+                else if (_facts.TryGetValue(item.Key, out KeyObservations? facts))
                 {
                     facts.See(new Observation(range, item.Value, item.ModRevision));
                 }
@@ -72,7 +72,7 @@ internal sealed class RangeChecker
             foreach (string key in KeysOf(range))
             {
                 ReadItem? item = shown.TryGetValue(key, out ReadItem found) ? found : null;
-                KeyFacts facts = _facts[key];
+                KeyObservations facts = _facts[key];
                 if (revision < 0 || !settled.Contains(key))
                 {
                     facts.Events.Add(KeyEvents.OfRange(range, item, _revisions.Before(range.InvokedAt))!);
@@ -84,7 +84,7 @@ internal sealed class RangeChecker
             }
         }
 
-        foreach (KeyFacts facts in _facts.Values.Where(facts => settled.Contains(facts.Key) && facts.Contradiction is null))
+        foreach (KeyObservations facts in _facts.Values.Where(facts => settled.Contains(facts.Key) && facts.Contradiction is null))
         {
             foreach (KeyEvent past in facts.Events.Where(entry => entry.IsPast))
             {
@@ -102,7 +102,7 @@ internal sealed class RangeChecker
         }
     }
 
-    private static void Compare(KeyFacts facts, Operation read, string? value, long revision)
+    private static void Compare(KeyObservations facts, Operation read, string? value, long revision)
     {
         KnownWrite? newest = facts.NewestUpTo(revision);
         if (value == newest?.Value)

@@ -42,7 +42,7 @@ internal sealed class LinearizationSearch
     private readonly int[] _observersLeft;
     private readonly Stack<Frame> _frames = new();
     private SearchState _state = new(SearchState.Absent, 0, -1, false);
-    private OptionalUse _use;
+    private OptionalWriteCounts _use;
     private int _knownNext;
     private int _last = -1;
 
@@ -160,7 +160,7 @@ internal sealed class LinearizationSearch
             for (int chain = i == resumeAt ? resumeChain : 0; chain < chains; chain++)
             {
                 SearchState state = _state;
-                OptionalUse use = _use;
+                OptionalWriteCounts use = _use;
                 bool fitsAlone = Fits(i, state);
                 if (fitsAlone && chain > 0)
                 {
@@ -241,7 +241,7 @@ internal sealed class LinearizationSearch
         return after.MinRevision < nextRevision;
     }
 
-    private bool TryChain(Optional[] chain, ref SearchState state, ref OptionalUse use)
+    private bool TryChain(Optional[] chain, ref SearchState state, ref OptionalWriteCounts use)
     {
         foreach (Optional link in chain)
         {
@@ -254,7 +254,7 @@ internal sealed class LinearizationSearch
         return true;
     }
 
-    private bool TryOptional(Optional link, ref SearchState state, ref OptionalUse use)
+    private bool TryOptional(Optional link, ref SearchState state, ref OptionalWriteCounts use)
     {
         bool exists = state.Value != SearchState.Absent;
         bool mayBe = link switch
@@ -276,7 +276,7 @@ internal sealed class LinearizationSearch
         }
         else
         {
-            var kind = (OptionalKind)link;
+            var kind = (OptionalWriteKind)link;
             int used = use.Of(kind);
             KeyEvent[] queue = _problem.Optional[(int)kind];
             write = used < queue.Length ? queue[used] : null;
@@ -300,7 +300,7 @@ internal sealed class LinearizationSearch
         return TryWrite(state, value, -1, write.Floor.Revision, nextRevision, out state);
     }
 
-    private void Place(int operation, int chain, in SearchState after, in OptionalUse use, bool isForced)
+    private void Place(int operation, int chain, in SearchState after, in OptionalWriteCounts use, bool isForced)
     {
         ref readonly Placed placed = ref _operations[operation];
         _frames.Push(new Frame(operation, chain, _state, _use, _knownNext, _last, isForced));
@@ -371,7 +371,7 @@ internal sealed class LinearizationSearch
     }
 
     /// <summary>A linearized operation, and the state before it.</summary>
-    private readonly record struct Frame(int Operation, int Chain, SearchState State, OptionalUse Use, int KnownNext, int Last, bool IsForced);
+    private readonly record struct Frame(int Operation, int Chain, SearchState State, OptionalWriteCounts Use, int KnownNext, int Last, bool IsForced);
 }
 
 /// <summary>Where a search got stuck.</summary>

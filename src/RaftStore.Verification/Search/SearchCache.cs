@@ -29,7 +29,7 @@ internal sealed class SearchCache(long maxBytes)
     /// <param name="first">The first operation that is not linearized.</param>
     /// <param name="last">The last linearized operation; -1 if there is none.</param>
     /// <returns>True if the position is new. A full cache does not store the new position.</returns>
-    public bool Add(ulong[] placed, int first, int last, in SearchState state, in OptionalUse use)
+    public bool Add(ulong[] placed, int first, int last, in SearchState state, in OptionalWriteCounts use)
     {
         int from = first >> 6;
         int length = Math.Max(0, (last >> 6) - from + 1);

@@ -16,7 +16,7 @@ internal readonly record struct Placed(KeyEvent Event, long From, long To, Requi
 }
 
 /// <summary>A write that may take effect once, at any time after it was sent, or never.</summary>
-internal enum OptionalKind
+internal enum OptionalWriteKind
 {
     Delete,
     Put,
@@ -61,7 +61,7 @@ internal sealed class SearchProblem
     /// <summary>The required operations that write at a known revision, ordered by revision.</summary>
     public int[] Known { get; }
 
-    /// <summary>The usable writes of each <see cref="OptionalKind"/>, ordered by the time they were sent.</summary>
+    /// <summary>The usable writes of each <see cref="OptionalWriteKind"/>, ordered by the time they were sent.</summary>
     public KeyEvent[][] Optional { get; }
 
     /// <summary>Optional writes conditional on a revision, keyed by the number of the value written at that revision.</summary>
@@ -85,7 +85,7 @@ internal sealed class SearchProblem
     /// <summary>The revision that wrote a value; -1 if the revision is unknown or the write is optional.</summary>
     public long RevisionOf(int value) => value > 0 ? _revisionOfValue[value] : -1;
 
-    public static SearchProblem Of(KeyFacts facts, IReadOnlyCollection<KeyEvent> events)
+    public static SearchProblem Of(KeyObservations facts, IReadOnlyCollection<KeyEvent> events)
     {
         List<KeyEvent> certain = [.. events.Where(entry => entry.IsCertain || (entry.Written is not null && facts.HasSeen(entry.Written)))];
         List<KeyEvent> uncertain = [.. events.Where(entry => !entry.IsCertain && (entry.Written is null || !facts.HasSeen(entry.Written)))];
@@ -117,7 +117,7 @@ internal sealed class SearchProblem
         return new SearchProblem(placed, revisions, known, optional, conditional, uncertain.Count - kept);
     }
 
-    private static Placed Place(KeyFacts facts, KeyEvent entry, Dictionary<string, int> numbers)
+    private static Placed Place(KeyObservations facts, KeyEvent entry, Dictionary<string, int> numbers)
     {
         Requirement need = entry.Requirement;
         string? value = entry.Seen;
@@ -146,7 +146,7 @@ internal sealed class SearchProblem
     }
 
     /// <summary>Tightens the end times of writes. A write must take effect before the first response that shows its value.</summary>
-    private static void TightenEnds(Placed[] placed, KeyFacts facts, Dictionary<string, int> numbers)
+    private static void TightenEnds(Placed[] placed, KeyObservations facts, Dictionary<string, int> numbers)
     {
         long[] ends = new long[numbers.Count + 1];
         foreach ((string value, int number) in numbers)
@@ -171,7 +171,7 @@ internal sealed class SearchProblem
         }
     }
 
-    private static void Sift(Placed[] placed, List<KeyEvent> uncertain, KeyFacts facts, Dictionary<string, int> numbers, out KeyEvent[][] optional,
+    private static void Sift(Placed[] placed, List<KeyEvent> uncertain, KeyObservations facts, Dictionary<string, int> numbers, out KeyEvent[][] optional,
         out Dictionary<int, KeyEvent[]> conditional)
     {
         long presenceUntil =

@@ -13,23 +13,23 @@ internal readonly record struct SearchState(int Value, long MinRevision, long Co
 }
 
 /// <summary>How many optional writes of each kind were used. They are used in the order they were sent.</summary>
-internal readonly record struct OptionalUse(int Deletes, int Puts, int PutsIfAbsent, int PutsIfExists)
+internal readonly record struct OptionalWriteCounts(int Deletes, int Puts, int PutsIfAbsent, int PutsIfExists)
 {
-    public int Of(OptionalKind kind) => kind switch
+    public int Of(OptionalWriteKind kind) => kind switch
     {
-        OptionalKind.Delete => Deletes,
-        OptionalKind.Put => Puts,
-        OptionalKind.PutIfAbsent => PutsIfAbsent,
-        OptionalKind.PutIfExists => PutsIfExists,
+        OptionalWriteKind.Delete => Deletes,
+        OptionalWriteKind.Put => Puts,
+        OptionalWriteKind.PutIfAbsent => PutsIfAbsent,
+        OptionalWriteKind.PutIfExists => PutsIfExists,
         _ => throw new ArgumentOutOfRangeException(nameof(kind), kind, null),
     };
 
-    public OptionalUse Plus(OptionalKind kind) => kind switch
+    public OptionalWriteCounts Plus(OptionalWriteKind kind) => kind switch
     {
-        OptionalKind.Delete => this with { Deletes = Deletes + 1 },
-        OptionalKind.Put => this with { Puts = Puts + 1 },
-        OptionalKind.PutIfAbsent => this with { PutsIfAbsent = PutsIfAbsent + 1 },
-        OptionalKind.PutIfExists => this with { PutsIfExists = PutsIfExists + 1 },
+        OptionalWriteKind.Delete => this with { Deletes = Deletes + 1 },
+        OptionalWriteKind.Put => this with { Puts = Puts + 1 },
+        OptionalWriteKind.PutIfAbsent => this with { PutsIfAbsent = PutsIfAbsent + 1 },
+        OptionalWriteKind.PutIfExists => this with { PutsIfExists = PutsIfExists + 1 },
         _ => throw new ArgumentOutOfRangeException(nameof(kind), kind, null),
     };
 }

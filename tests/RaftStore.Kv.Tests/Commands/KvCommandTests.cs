@@ -141,7 +141,7 @@ public sealed class KvCommandTests
     {
         KvCondition condition = new(KvConditionKind.ModRevisionIs, 7);
         byte[] buffer = [.. new byte[PutCommand.HeaderBytes + 3], .. "value"u8];
-        PutInPlace put = new(buffer, "key"u8, condition, wantsPrevious: true);
+        ZeroCopyPut put = new(buffer, "key"u8, condition, wantsPrevious: true);
 
         Assert.Equal((true, 5), (put.HasValidKeys, put.ValueBytes));
         Assert.Equal(PutCommand.Encode("key"u8, "value"u8, condition, wantsPrevious: true), put.Encode().ToArray());
@@ -177,7 +177,7 @@ public sealed class KvCommandTests
 
         Assert.False(new PutCommand([], "v"u8).HasValidKeys);
         Assert.False(new PutCommand(tooLong, "v"u8).HasValidKeys);
-        Assert.False(new PutInPlace(new byte[PutCommand.HeaderBytes], [], default, wantsPrevious: false).HasValidKeys);
+        Assert.False(new ZeroCopyPut(new byte[PutCommand.HeaderBytes], [], default, wantsPrevious: false).HasValidKeys);
         Assert.False(new DeleteCommand(tooLong).HasValidKeys);
         Assert.False(new DeleteRangeCommand(KeyRange.From(tooLong)).HasValidKeys);
         Assert.False(new DeleteRangeCommand(KeyRange.Between("a"u8.ToArray(), tooLong)).HasValidKeys);

@@ -29,7 +29,7 @@ internal static class Bytes
 
     internal static KvStore Store(KvLimits limits) => new(new KvState(limits));
 
-    internal static bool HasBacklog(this KvStore store) => store.HistoryWait == HistoryWait.Entries;
+    internal static bool HasBacklog(this KvStore store) => store.CompactionBlocker == CompactionBlocker.Entries;
 
     internal static byte[] Random(Random random, int minLength, int maxLength)
     {

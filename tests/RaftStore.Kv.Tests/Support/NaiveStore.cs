@@ -30,11 +30,11 @@ internal sealed class NaiveStore(KvLimits limits)
 
     internal long KeyCount => _keys.Keys.Count(key => LiveAt(key, Revision) is not null);
 
-    internal HistoryWait HistoryWait =>
-        _all.Find(version => version.ModRevision > DroppedRevision) is not { } oldest ? HistoryWait.Nothing
-        : MayDrop(oldest) ? HistoryWait.Entries
-        : Revision - oldest.ModRevision >= limits.MinHistoryRevisions ? HistoryWait.Time
-        : HistoryWait.Nothing;
+    internal CompactionBlocker CompactionBlocker =>
+        _all.Find(version => version.ModRevision > DroppedRevision) is not { } oldest ? CompactionBlocker.Nothing
+        : MayDrop(oldest) ? CompactionBlocker.Entries
+        : Revision - oldest.ModRevision >= limits.MinHistoryRevisions ? CompactionBlocker.Time
+        : CompactionBlocker.Nothing;
 
     internal long HistoryBytes =>
         Retained().Where(version => LiveAt(version.Key, Revision) != version).Sum(version => (long)version.StoredBytes + 128);

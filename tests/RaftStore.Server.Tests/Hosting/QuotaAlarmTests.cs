@@ -26,7 +26,7 @@ public sealed class QuotaAlarmTests
         alarm.Check(store.Current);
         Apply(store, DeleteCommand.Encode("a"u8));
         Apply(store, CompactCommand.Encode(store.Current.Revision));
-        while (store.HistoryWait == HistoryWait.Entries)
+        while (store.CompactionBlocker == CompactionBlocker.Entries)
         {
             Apply(store, []);
         }

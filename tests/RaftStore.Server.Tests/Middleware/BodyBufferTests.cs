@@ -33,7 +33,7 @@ public sealed class BodyBufferTests
         Assert.Equal((value.Length, 0), (buffer.Length, arriving.Bytes));
         Assert.True(buffer.Bytes.Span.SequenceEqual(value));
         KvCondition condition = new(KvConditionKind.ModRevisionIs, 77);
-        PutInPlace put = new(buffer.WithPrefix, key, condition, wantsPrevious: true);
+        ZeroCopyPut put = new(buffer.WithPrefix, key, condition, wantsPrevious: true);
         Assert.Equal(PutCommand.Encode(key, value, condition, wantsPrevious: true), put.Encode().ToArray());
     }
 

@@ -39,15 +39,15 @@ public sealed class ProbeClientTests
             Expect = 3,
             InitialMembers = InitialCluster.Create([("n1", "a:1"), ("n2", "b:2")]),
             IsFirm = true,
-            UnservedAddresses = ["fd00::2"],
+            UnboundAddresses = ["fd00::2"],
             ExpectsSender = true,
         };
 
         PeerInfo heard = ProbeResponse.Parse(ProbeResponse.Create(said, HandshakeRules.MaxVersion));
 
         Assert.True(InitialCluster.AreEqual(said.InitialMembers, heard.InitialMembers!));
-        Assert.Equal(said.UnservedAddresses, heard.UnservedAddresses);
-        Assert.Equal(said, heard with { InitialMembers = said.InitialMembers, UnservedAddresses = said.UnservedAddresses });
+        Assert.Equal(said.UnboundAddresses, heard.UnboundAddresses);
+        Assert.Equal(said, heard with { InitialMembers = said.InitialMembers, UnboundAddresses = said.UnboundAddresses });
     }
 
     [Fact]

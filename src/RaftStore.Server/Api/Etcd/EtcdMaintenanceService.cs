@@ -28,7 +28,7 @@ internal sealed class EtcdMaintenanceService(NodeService node, KvService store, 
     /// <summary>Responds to <c>GET /version</c>.</summary>
     public ValueTask<Problem?> VersionAsync(HttpContext context, ApiRequest request)
     {
-        WholeBody.WriteJson(context.Response, json =>
+        FixedLengthBody.WriteJson(context.Response, json =>
         {
             json.WriteString("etcdserver"u8, settings.EtcdVersion.ToString());
             json.WriteString("etcdcluster"u8, ClusterVersion);

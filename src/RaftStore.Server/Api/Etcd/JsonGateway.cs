@@ -38,7 +38,7 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
                 return null;
             }
 
-            WholeBody.Write(context.Response, MediaTypes.Json, Encode(message).Span);
+            FixedLengthBody.Write(context.Response, MediaTypes.Json, Encode(message).Span);
         }
         catch (AccessDeniedException denied)
         {

@@ -65,7 +65,7 @@ internal sealed class HealthEndpoints(NodeService node, CommonHeaders common, Se
 
         report.Append(context.Response.StatusCode == StatusCodes.Status200OK ? "ok\n" : "");
         common.Apply(context.Response);
-        WholeBody.Write(context.Response, "text/plain", Encoding.UTF8.GetBytes(report.ToString()));
+        FixedLengthBody.Write(context.Response, "text/plain", Encoding.UTF8.GetBytes(report.ToString()));
         return null;
     }
 
@@ -78,7 +78,7 @@ internal sealed class HealthEndpoints(NodeService node, CommonHeaders common, Se
             : node.Status.Leader.IsNone ? "RAFT NO LEADER"
             : await CheckReadAsync() is { } unread ? $"RANGE ERROR:{unread}" : null;
         context.Response.StatusCode = fault is null ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable;
-        WholeBody.WriteJson(context.Response, json =>
+        FixedLengthBody.WriteJson(context.Response, json =>
         {
             json.WriteString("health"u8, fault is null ? "true"u8 : "false"u8);
 

@@ -67,7 +67,7 @@ internal static class JsonBody
             common.Apply(response);
         }
 
-        WholeBody.Write(response, MediaTypes.Json, Format(body));
+        FixedLengthBody.Write(response, MediaTypes.Json, Format(body));
         return null;
     }
 

@@ -73,7 +73,7 @@ internal sealed class KvLists(KvService store, CommonHeaders common)
             ?? await (isStream ? StreamAsync(context, request, items) : WritePageAsync(context, request, items, revision, digest));
     }
 
-    private static void WriteCount(HttpResponse response, long revision, long count) => WholeBody.Write(
+    private static void WriteCount(HttpResponse response, long revision, long count) => FixedLengthBody.Write(
         response, MediaTypes.Json, Encoding.ASCII.GetBytes(string.Create(CultureInfo.InvariantCulture, $$"""{"revision":{{revision}},"count":{{count}}}""")));
 
     private static void WritePageHead(PipeWriter writer, in PageBounds page, long revision, ulong digest)

@@ -28,7 +28,7 @@ internal sealed class KvWrites(KvService store, BodyReader bodies, CommonHeaders
         }
 
         ChangeOutcome outcome = await store.WriteAsync(
-            request.Call, new PutInPlace(request.Value.WithPrefix, request.Key, condition, request.WantsPrevious, request.Lease), ResumeFor(request));
+            request.Call, new ZeroCopyPut(request.Value.WithPrefix, request.Key, condition, request.WantsPrevious, request.Lease), ResumeFor(request));
         if (outcome.Problem is { } refused)
         {
             return refused;

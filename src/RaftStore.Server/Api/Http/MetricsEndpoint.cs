@@ -10,7 +10,7 @@ internal sealed class MetricsEndpoint(PrometheusExporter exporter, CommonHeaders
     public ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request)
     {
         common.Apply(context.Response);
-        WholeBody.Write(context.Response, PrometheusExporter.MediaType, Encoding.UTF8.GetBytes(exporter.Scrape()));
+        FixedLengthBody.Write(context.Response, PrometheusExporter.MediaType, Encoding.UTF8.GetBytes(exporter.Scrape()));
         return default;
     }
 }

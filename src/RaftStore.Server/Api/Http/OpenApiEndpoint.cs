@@ -77,7 +77,7 @@ internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders c
         byte[] document = await _document.Value;
 #pragma warning restore VSTHRD011, VSTHRD003
         common.Apply(context.Response);
-        WholeBody.Write(context.Response, MediaTypes.Json, document);
+        FixedLengthBody.Write(context.Response, MediaTypes.Json, document);
         return null;
     }
 

@@ -22,7 +22,7 @@ internal sealed class WelcomeEndpoint(CommonHeaders common, ServerSettings setti
     public ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request)
     {
         common.Apply(context.Response);
-        WholeBody.Write(context.Response, "text/plain; charset=utf-8", _text);
+        FixedLengthBody.Write(context.Response, "text/plain; charset=utf-8", _text);
         return ValueTask.FromResult<Problem?>(null);
     }
 }

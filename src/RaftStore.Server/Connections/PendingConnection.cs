@@ -6,12 +6,12 @@ namespace RaftStore.Server.Connections;
 
 /// <summary>Closes a connection at shutdown if the connection still waits for its first bytes or its TLS handshake; otherwise it would delay Kestrel's
 /// shutdown. Dispose of this object when HTTP takes over.</summary>
-internal sealed class OpeningConnection : IDisposable
+internal sealed class PendingConnection : IDisposable
 {
     private readonly CancellationTokenRegistration _shutdown;
 
     /// <summary>Adds itself to a new connection's features.</summary>
-    public OpeningConnection(ConnectionContext connection)
+    public PendingConnection(ConnectionContext connection)
     {
         connection.Features.Set(this);
         _shutdown = connection.Features.GetRequiredFeature<IConnectionLifetimeNotificationFeature>().ConnectionClosedRequested

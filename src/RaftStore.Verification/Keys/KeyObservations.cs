@@ -6,7 +6,7 @@ namespace RaftStore.Verification.Keys;
 /// <summary>What is known about one key before any search: who wrote which value, at which revision, and who saw it.</summary>
 /// <remarks>Values are unique, so an observed value identifies its write and has only one revision. These facts alone reveal dirty reads, writes that took
 /// effect twice, and reads of a value before its write was sent.</remarks>
-internal sealed class KeyFacts
+internal sealed class KeyObservations
 {
     private readonly Dictionary<string, KeyEvent> _writers = new(StringComparer.Ordinal);
     private readonly Dictionary<string, Operation> _refused = new(StringComparer.Ordinal);
@@ -15,7 +15,7 @@ internal sealed class KeyFacts
     private readonly Dictionary<string, Operation> _firstSeen = new(StringComparer.Ordinal);
     private KnownWrite[]? _known;
 
-    public KeyFacts(string key) => Key = key;
+    public KeyObservations(string key) => Key = key;
 
     public string Key { get; }
 
@@ -33,9 +33,9 @@ internal sealed class KeyFacts
         && !(Events.Exists(entry => !entry.IsCertain && !HasSeen(entry.Written!)) && Events.Exists(MayNeedUnseenWrite));
 
     /// <summary>Collects the facts that the events prove by themselves.</summary>
-    public static KeyFacts Of(string key, IEnumerable<KeyEvent> events)
+    public static KeyObservations Of(string key, IEnumerable<KeyEvent> events)
     {
-        KeyFacts facts = new(key);
+        KeyObservations facts = new(key);
         foreach (KeyEvent entry in events)
         {
             facts.Add(entry);

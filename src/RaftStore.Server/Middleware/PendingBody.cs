@@ -4,12 +4,12 @@ namespace RaftStore.Server.Middleware;
 
 /// <summary>The state that <see cref="RequestBodyBudget"/> keeps for one body. A <see cref="BodyBuffer"/> owns this object and reuses it for the next body. The
 /// lock of <see cref="RequestBodyBudget"/> guards all properties except <see cref="Reader"/> and <see cref="Client"/>.</summary>
-internal sealed class ArrivingBody
+internal sealed class PendingBody
 {
-    public ArrivingBody() => Node = new LinkedListNode<ArrivingBody>(this);
+    public PendingBody() => Node = new LinkedListNode<PendingBody>(this);
 
     /// <summary>This body's node in the list of all arriving bodies. The node is in the list only while memory is reserved.</summary>
-    public LinkedListNode<ArrivingBody> Node { get; }
+    public LinkedListNode<PendingBody> Node { get; }
 
     /// <summary>The reader of the request body. Aborting the body cancels the pending read, which wakes the request.</summary>
     public PipeReader Reader { get; private set; } = PipeReader.Create(System.Buffers.ReadOnlySequence<byte>.Empty);

@@ -3,7 +3,7 @@ namespace RaftStore.Kv.Commands;
 /// <summary>A put that is encoded without copying its value. The value's buffer reserves space in front of the value, and encoding writes the rest of the
 /// command there.</summary>
 /// <remarks>In the log, this is an ordinary <see cref="PutCommand"/>. Only the way it is encoded differs.</remarks>
-public readonly ref struct PutInPlace : IKvCommand
+public readonly ref struct ZeroCopyPut : IKvCommand
 {
     private readonly Memory<byte> _command;
     private readonly ReadOnlySpan<byte> _key;
@@ -18,7 +18,7 @@ public readonly ref struct PutInPlace : IKvCommand
     /// <param name="condition">The condition for the put.</param>
     /// <param name="wantsPrevious">True if the result should contain the previous item.</param>
     /// <param name="lease">The key's lease.</param>
-    public PutInPlace(Memory<byte> command, ReadOnlySpan<byte> key, KvCondition condition, bool wantsPrevious, PutLease lease = default)
+    public ZeroCopyPut(Memory<byte> command, ReadOnlySpan<byte> key, KvCondition condition, bool wantsPrevious, PutLease lease = default)
     {
         _command = command;
         _key = key;

@@ -1,7 +1,7 @@
 namespace RaftStore.Kv;
 
 /// <summary>What must happen before history gets shorter.</summary>
-public enum HistoryWait
+public enum CompactionBlocker
 {
     /// <summary>Nothing: history already has its minimum length, and waiting will not change that.</summary>
     Nothing,

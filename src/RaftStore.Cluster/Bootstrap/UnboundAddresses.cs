@@ -6,7 +6,7 @@ namespace RaftStore.Cluster.Bootstrap;
 
 /// <summary>DNS lists a dual-stack node with an IPv4 and an IPv6 address, but the node may listen on only one. Bootstrapping waits for every listed address. So
 /// each node reports the addresses that it does not listen on, and the other nodes skip them.</summary>
-internal static class UnservedAddresses
+internal static class UnboundAddresses
 {
     private const int MaxCount = 32;
 
@@ -20,7 +20,7 @@ internal static class UnservedAddresses
     /// <summary>Filters a round's results: removes the failed probes of addresses that any node has reported as unserved.</summary>
     public static ProbeResult[] Exclude(ProbeResult[] results, IEnumerable<string> own)
     {
-        HashSet<string> unserved = [.. own, .. results.SelectMany(result => result.Node?.UnservedAddresses ?? [])];
+        HashSet<string> unserved = [.. own, .. results.SelectMany(result => result.Node?.UnboundAddresses ?? [])];
         return Array.FindAll(results, result => result.Node is not null || !HostPort.TryParse(result.Address, out HostPort at) || !unserved.Contains(at.Host));
     }
 }

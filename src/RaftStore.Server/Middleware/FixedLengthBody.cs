@@ -1,7 +1,7 @@
 namespace RaftStore.Server.Middleware;
 
 /// <summary>Writes a body whose length is known in advance. A HEAD request gets only its type and length.</summary>
-internal static class WholeBody
+internal static class FixedLengthBody
 {
     /// <summary>Writes these bytes.</summary>
     public static void Write(HttpResponse response, string mediaType, ReadOnlySpan<byte> body)

@@ -6,17 +6,17 @@ namespace RaftStore.Server.Middleware;
 /// <summary>The leader's name and the term as text, cached until either changes. Immutable.</summary>
 /// <remarks>The texts also depend on the configuration. A node that has just joined replays old configurations, which may not include the current leader. The
 /// node learns the leader's name only from a later configuration.</remarks>
-internal sealed class LeaderTexts
+internal sealed class LeaderHeaderCache
 {
     /// <summary>The texts to use before the node has a status.</summary>
-    public static readonly LeaderTexts Unknown = new();
+    public static readonly LeaderHeaderCache Unknown = new();
 
     private readonly NodeId _leader;
     private readonly long _term;
     private readonly Configuration? _members;
 
     /// <summary>Creates the texts for a status.</summary>
-    public LeaderTexts(NodeStatus status)
+    public LeaderHeaderCache(NodeStatus status)
     {
         _leader = status.Leader;
         _term = status.Term;
@@ -25,7 +25,7 @@ internal sealed class LeaderTexts
         TermText = _term.ToString(CultureInfo.InvariantCulture);
     }
 
-    private LeaderTexts() => TermText = "0";
+    private LeaderHeaderCache() => TermText = "0";
 
     /// <summary>The leader's name; null if the leader or its name is unknown.</summary>
     public string? LeaderName { get; }

@@ -5,7 +5,7 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Tests.Middleware;
 
-public sealed class LeaderTextsTests
+public sealed class LeaderHeaderCacheTests
 {
     private static readonly Member[] Members = [.. Enumerable.Range(1, 3).Select(i => new Member(new NodeId((uint)i), $"n{i}", $"peer{i}:1", ""))];
 
@@ -14,13 +14,13 @@ public sealed class LeaderTextsTests
     {
         // A node that has just joined reads the log from the start, where it first finds the founders' configuration.
         NodeStatus early = StatusOf(new Configuration(Members[..2]), leader: 3);
-        LeaderTexts texts = new(early);
+        LeaderHeaderCache texts = new(early);
         Assert.True(texts.Matches(early));
         Assert.Null(texts.LeaderName);
 
         NodeStatus late = StatusOf(new Configuration(Members), leader: 3);
         Assert.False(texts.Matches(late));
-        Assert.Equal(("n3", "7"), (new LeaderTexts(late).LeaderName, new LeaderTexts(late).TermText));
+        Assert.Equal(("n3", "7"), (new LeaderHeaderCache(late).LeaderName, new LeaderHeaderCache(late).TermText));
     }
 
     private static NodeStatus StatusOf(Configuration members, uint leader) => new()

@@ -2,7 +2,7 @@ namespace RaftStore.Server.Connections;
 
 /// <summary>Decodes <c>Content-Length</c> for Kestrel, and turns every non-digit into a letter. Kestrel would otherwise accept a leading sign. RFC 9110 §8.6
 /// forbids a sign, and other servers may interpret it differently.</summary>
-internal sealed class DigitsEncoding : ASCIIEncoding
+internal sealed class ContentLengthEncoding : ASCIIEncoding
 {
     /// <inheritdoc/>
     /// <remarks>Stops at the end of the buffer: Kestrel makes the buffer one character longer than a valid length.</remarks>
