@@ -13,15 +13,18 @@ public sealed record GrantLeaseRequest(string Ttl, string? Id = null);
 /// <param name="Remaining">Only in reads: the time until the lease expires, as a duration. The value may be up to a second too high.</param>
 /// <param name="Encoding"><c>utf8</c> if all keys are valid UTF-8, otherwise <c>base64</c>. Set only if the request asked for UTF-8.</param>
 /// <param name="Keys">With <c>keys=true</c>: the lease's keys, in byte order.</param>
+/// <param name="More">True if <c>limit</c> left out keys.</param>
 public sealed record LeaseInfo(
     [property: JsonNumberHandling(JsonNumberHandling.AllowReadingFromString | JsonNumberHandling.WriteAsString)] long Id,
     string Ttl,
     string? Remaining = null,
     string? Encoding = null,
-    IReadOnlyList<ReadOnlyMemory<byte>>? Keys = null);
+    IReadOnlyList<ReadOnlyMemory<byte>>? Keys = null,
+    bool? More = null);
 
 /// <summary>The response to <c>GET /v1/leases</c>, in the order of the ids.</summary>
-public sealed record LeaseList(IReadOnlyList<LeaseInfo> Leases);
+/// <param name="More">True if <c>limit</c> left out leases.</param>
+public sealed record LeaseList(IReadOnlyList<LeaseInfo> Leases, bool? More = null);
 
 /// <summary>The body of <c>POST /v1/locks/{name}</c>.</summary>
 /// <param name="Ttl">The time to live of the lock's lease: a duration of at least <c>1s</c>.</param>

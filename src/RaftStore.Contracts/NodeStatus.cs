@@ -35,7 +35,11 @@ public sealed record NodeStatus(
     IReadOnlyList<CertificateInfo>? Certificates = null, MemoryUse? Memory = null, SyncLatency? SyncLatency = null,
     LoadProgress? Loading = null, DivergenceInfo? Divergence = null, RepairProgress? Repair = null,
     [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] NodeStateHash? StateHash = null,
-    string? Detail = null);
+    string? Detail = null)
+{
+    /// <summary>The names of the members from which this node has no connection; absent if there are none.</summary>
+    public IReadOnlyList<string>? DisconnectedPeers { get; init; }
+}
 
 /// <summary>The subset of <see cref="NodeStatus"/> that is available while a node reads its data or waits for the bootstrap.</summary>
 public sealed record StartupStatus(string Name, string Phase, string Detail, long UptimeMs, string Version);

@@ -21,6 +21,7 @@ public sealed class ScriptArgumentTests : IDisposable
     [InlineData("mutants.sh", "--within", "abc")]
     [InlineData("mutants.sh", "--nosuch")]
     [InlineData("native.sh", "--nosuch")]
+    [InlineData("vendor-ui.sh", "--nosuch")]
     [InlineData("cluster.sh", "nosuch")]
     [InlineData("cluster.sh", "heal", "1")]
     public async Task Script_WrongArgument_IsRefusedBeforeTheBuild(string script, params string[] arguments)

@@ -13,7 +13,7 @@ public sealed class SizeTests
     public void Lines_Length_IsWithinLimit()
     {
         Rule.AssertNone(
-            Repository.Files(".cs")
+            Repository.Files(".cs", ".js", ".css").Where(path => !path.Contains("/vendor/", StringComparison.Ordinal))
             .SelectMany(path => LongLines(Repository.Read(path)).Select(line => $"{path}:{line}: above {MaxLineCharacters} characters")));
     }
 

@@ -127,6 +127,9 @@ internal sealed class NodeHost : IAsyncDisposable
     /// <summary>The certificates for clients; null without TLS.</summary>
     internal TlsFiles? ClientCertificates { get; }
 
+    /// <summary>The certificates for peers; null without TLS.</summary>
+    internal TlsFiles? PeerCertificates => _peerCertificates;
+
     /// <summary>All certificates of this node.</summary>
     internal IEnumerable<TlsFiles> Certificates => new[] { ClientCertificates, _peerCertificates }.OfType<TlsFiles>();
 
@@ -175,6 +178,13 @@ internal sealed class NodeHost : IAsyncDisposable
 
     /// <summary>Counters of the peer connections, for metrics.</summary>
     public PeerCounters PeerCounters => _network.Sockets.Meter.Snapshot;
+
+    /// <summary>The latest elections and membership changes since the node started, oldest first.</summary>
+    public IReadOnlyList<TimelineEvent> Events => Running?.Timeline.Events ?? [];
+
+    /// <summary>The other members from which this node has no connection.</summary>
+    public IEnumerable<Member> DisconnectedPeers => Running is { } running
+        ? running.Replica.Status.Configuration.Members.Where(member => member.Id != Id && !running.Transport.HasConnectionFrom(member.Id)) : [];
 
     private RunningNode? Running => Volatile.Read(ref _running);
 

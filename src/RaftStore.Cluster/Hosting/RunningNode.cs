@@ -47,6 +47,8 @@ internal sealed class RunningNode : IDisposable
 
     public Replica Replica { get; }
 
+    public Timeline Timeline => _statusLogger.Timeline;
+
     /// <summary>The connections to its peers.</summary>
     public PeerTransport Transport { get; }
 

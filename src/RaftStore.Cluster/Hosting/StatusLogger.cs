@@ -13,6 +13,7 @@ internal sealed class StatusLogger : IDisposable
 
     private readonly Replica _replica;
     private readonly Func<NodeId, string?> _nameOf;
+    private readonly string _name;
     private readonly string _directory;
     private readonly ILogger _log;
     private readonly Action<string> _onRemoved;
@@ -36,6 +37,8 @@ internal sealed class StatusLogger : IDisposable
         _quota = new QuotaAlarm(log, settings.QuotaBytes);
         _seen = replica.Status;
         _rules = replica.View?.Rules ?? RulesVersion.V1;
+        _name = settings.Name;
+        Timeline.Add(new TimelineEvent("started", _seen.Term, _seen.Id, _name));
         _leaderChanges = new LeaderChangeFilter(_seen.Leader, _seen.Term);
         if (_seen.Divergence is { } divergence)
         {
@@ -49,6 +52,9 @@ internal sealed class StatusLogger : IDisposable
 
         _timer = new Timer(_ => Check(), state: null, IntervalMs, IntervalMs);
     }
+
+    /// <summary>The elections and membership changes among the logged changes.</summary>
+    public Timeline Timeline { get; } = new();
 
     /// <inheritdoc/>
     public void Dispose() => _timer.Dispose();
@@ -82,6 +88,7 @@ internal sealed class StatusLogger : IDisposable
         if (before.Role == RaftRole.Leader && now.Role != RaftRole.Leader)
         {
             NodeLog.SteppedDown(_log, TextOf(now.StepDownReason), now.Term, now.AppliedIndex);
+            Timeline.Add(new TimelineEvent("stepped-down", before.Term, now.Id, _name, TextOf(now.StepDownReason)));
         }
 
         if (now.Role != before.Role || (now.Role != RaftRole.Follower && now.Term != before.Term))
@@ -117,6 +124,7 @@ internal sealed class StatusLogger : IDisposable
 
         if (!ReferenceEquals(now.AppliedConfiguration, before.AppliedConfiguration))
         {
+            Timeline.MembersChanged(now.Term, before.AppliedConfiguration, now.AppliedConfiguration);
             NoteMembers(now);
         }
     }
@@ -155,11 +163,13 @@ internal sealed class StatusLogger : IDisposable
         if (change == LeaderChange.Lost)
         {
             NodeLog.LeaderLost(_log, now.Term, now.AppliedIndex);
+            Timeline.LeaderLost();
         }
         else if (change == LeaderChange.Found)
         {
             string name = now.Configuration.Find(now.Leader)?.Name ?? _nameOf(now.Leader) ?? now.Leader.ToString();
             NodeLog.LeaderChanged(_log, name, now.Term, now.AppliedIndex);
+            Timeline.LeaderFound(now.Term, now.Leader, name);
         }
     }
 

@@ -114,6 +114,9 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
     /// <summary>The name of a connected node, or null.</summary>
     public string? NameOf(NodeId peer) => Links.GetValueOrDefault(peer)?.Peer.Name;
 
+    /// <summary>True if a peer has an open connection to this node. A connection closes if the peer is silent for too long.</summary>
+    public bool HasConnectionFrom(NodeId peer) => Links.GetValueOrDefault(peer)?.Incoming[(int)PeerChannel.Control] is not null;
+
     /// <inheritdoc/>
     public bool Send(NodeId to, PeerChannel channel, PeerFrame frame)
     {

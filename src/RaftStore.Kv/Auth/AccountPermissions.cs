@@ -38,11 +38,11 @@ public sealed class AccountPermissions
         : new AccountPermissions([.. roles.SelectMany(role => role.Permissions)], roles.Aggregate(AdminPermissions.None, (admin, role) => admin | role.Admin),
             isAuthenticated: true, isRoot: false);
 
-    /// <summary>Returns a copy that reports each check to <paramref name="observer"/>. The audit log uses it to record the keys a request accesses.</summary>
+    /// <summary>Returns a copy that also reports each check to <paramref name="observer"/>, which so learns the keys that a request accesses.</summary>
     public AccountPermissions WithObserver(Action<KeyRange, KeyAccess> observer)
     {
         AccountPermissions observed = (AccountPermissions)MemberwiseClone();
-        observed._observer = observer;
+        observed._observer += observer;
         return observed;
     }
 

@@ -131,6 +131,9 @@ public sealed class LocksView : TableView
 
     internal override long Count => _nameByLease.Count;
 
+    /// <summary>The names of all held locks, in ordinal order.</summary>
+    public IEnumerable<string> Names => _locks.Keys;
+
     /// <summary>The claim that holds a lock; null if the lock is free.</summary>
     public LockClaim? Holder(string name) => _locks.GetValueOrDefault(name)?.Holder;
 

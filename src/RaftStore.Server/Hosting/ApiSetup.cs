@@ -2,6 +2,7 @@ using System.Diagnostics.Metrics;
 using RaftStore.Node;
 using RaftStore.Server.Api.Etcd;
 using RaftStore.Server.Api.Http;
+using RaftStore.Server.Api.Http.Dashboard;
 using RaftStore.Server.Middleware;
 using RaftStore.Server.Telemetry;
 
@@ -18,6 +19,7 @@ internal static class ApiSetup
             .AddSingleton<PrometheusExporter>().AddSingleton<RequestTelemetry>()
             .AddSingleton<ServerMetrics>().AddSingleton<INodeObserver, NodeLatencyMetrics>();
         services.AddSingleton<BodyReader>().AddSingleton<CommonHeaders>().AddSingleton<RequestAuthenticator>().AddSingleton<UnauthenticatedStreamLimiter>();
+        services.AddSingleton<MemberProxy>();
         OpenApiEndpoint.AddServices(services);
         EtcdEndpoints.AddServices(services);
     }

@@ -6,6 +6,7 @@ using RaftStore.Server.Connections;
 using RaftStore.Services.Accounts;
 using RaftStore.Services.Audit;
 using RaftStore.Services.Backup;
+using RaftStore.Services.Inspection;
 using RaftStore.Services.Leases;
 using RaftStore.Services.Limits;
 using RaftStore.Services.Locks;
@@ -81,6 +82,8 @@ internal static class ServerApp
         services.AddSingleton<Authenticator>();
         services.AddSingleton<NodeQuota>();
         services.AddSingleton<NodeService>();
+        services.AddSingleton<TrafficSampler>();
+        services.AddSingleton<PrefixService>();
         services.AddSingleton<KvService>();
         services.AddSingleton<WatchService>();
         services.AddSingleton<LeaseService>();

@@ -6,8 +6,10 @@ internal sealed class CommonHeaders(NodeService node, ServerSettings settings)
     /// <summary>The cluster id header. A response gives this node's cluster; a request gives the cluster that the client expects.</summary>
     public const string ClusterHeader = "RaftStore-Cluster";
 
+    /// <summary>The header with the name of the responding node.</summary>
+    public const string NodeHeader = "RaftStore-Node";
+
     private const string RevisionHeader = "RaftStore-Revision";
-    private const string NodeHeader = "RaftStore-Node";
     private const string LeaderHeader = "RaftStore-Leader";
     private const string TermHeader = "RaftStore-Term";
 

@@ -37,7 +37,8 @@ internal static class ProblemWriter
 
         if (problem.Type == ProblemType.Unauthenticated)
         {
-            response.Headers.WWWAuthenticate = Challenges;
+            // A browser would meet the Basic challenge with its own login dialog, even for a script that has a login form.
+            response.Headers.WWWAuthenticate = context.Request.Headers.XRequestedWith.Count > 0 ? Challenges[0] : Challenges;
         }
 
         if (problem.CurrentRevision >= 0)

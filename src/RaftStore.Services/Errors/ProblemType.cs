@@ -35,7 +35,7 @@ internal sealed record ProblemType(string Name, string Title, int Status)
     public static readonly ProblemType SessionExpired = new("session-expired", "The session has ended, or no longer knows the request", 409);
     public static readonly ProblemType ResultForgotten = new("result-forgotten", "The write was applied before, but its response is no longer cached", 409);
     public static readonly ProblemType MemberConflict = new("member-conflict", "The cluster's members do not allow this change", 409);
-    public static readonly ProblemType MemberUnreachable = new("member-unreachable", "The new member does not respond", 409);
+    public static readonly ProblemType MemberUnreachable = new("member-unreachable", "The member does not respond", 409);
     public static readonly ProblemType NotQuarantined = new("not-quarantined", "The member is not quarantined", 409);
     public static readonly ProblemType HashNotRecorded = new("hash-not-recorded", "No state hash is recorded at that index", 404);
     public static readonly ProblemType MethodNotAllowed = new("method-not-allowed", "The method is not allowed here", 405);

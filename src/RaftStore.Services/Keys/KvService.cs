@@ -6,13 +6,14 @@ using RaftStore.Node.Recovery;
 using RaftStore.Node.Runtime;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
+using RaftStore.Services.Inspection;
 using RaftStore.Services.Limits;
 
 namespace RaftStore.Services.Keys;
 
 /// <summary>Serves reads and writes for every API, and enforces permissions, limits, consistency and timeouts. An API only parses the request, calls this
 /// service from any thread, and writes the response. The node must be bootstrapped.</summary>
-internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuota quota, ServerSettings settings)
+internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuota quota, TrafficSampler traffic, ServerSettings settings)
 {
     /// <summary>The transaction size that is always allowed, in bytes.</summary>
     private const int TransactionBytes = 4 << 20;
@@ -258,6 +259,11 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
             KvCommand.IsAllowed(guarded.Span, audit.Telling(AccountPermissions.All, revision: 0));
         }
 
+        if (traffic.Sample(call.Caller) is { } observer)
+        {
+            KvCommand.IsAllowed(command.Span, AccountPermissions.All.WithObserver(observer));
+        }
+
         if (!call.Caller.IsAuthenticated)
         {
             return Replica.WriteAsync(guarded, DeadlineOf(call), resumeOn, call.WaitsForLeader);
@@ -316,9 +322,11 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
         KvReader? reader = constraints.ReadsKeys ? Replica.OpenReader() : null;
         KvView? view = constraints.ReadsKeys ? reader?.View : View;
         Problem? problem = CheckView(view, constraints, stalenessMs);
-        if (view?.Table<AuthView>() is { } rules && (rules.IsEnabled || call.Audit is not null))
+        Action<KeyRange, KeyAccess>? observer = constraints is { ReadsKeys: true, IsInspection: false } ? traffic.Sample(call.Caller) : null;
+        if (view?.Table<AuthView>() is { } rules && (rules.IsEnabled || call.Audit is not null || observer is not null))
         {
             AccountPermissions granted = rules.PermissionsOf(call.Caller.Account);
+            granted = observer is null ? granted : granted.WithObserver(observer);
             problem = Permissions.Check(call, rules) ?? problem;
             view = view.For(call.Audit?.Telling(granted, view.Revision) ?? granted);
             reader?.Restrict(view);

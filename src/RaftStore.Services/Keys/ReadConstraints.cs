@@ -13,6 +13,9 @@ internal readonly record struct ReadConstraints(bool IsStale, long MinRevision =
 {
     /// <summary>True if the caller reads keys. The caller must then dispose of the <see cref="ReadOutcome.Reader"/>.</summary>
     public bool ReadsKeys { get; init; }
+
+    /// <summary>True for an overview of the store. Such a read does not count as traffic on its keys.</summary>
+    public bool IsInspection { get; init; }
 }
 
 /// <summary>The result of a read: the state to read from, or an error.</summary>

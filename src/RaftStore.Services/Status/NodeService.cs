@@ -52,6 +52,15 @@ internal sealed class NodeService(NodeHost host, ServerSettings settings)
     /// <inheritdoc cref="NodeHost.ClientCertificates"/>
     public TlsFiles? ClientCertificates => host.ClientCertificates;
 
+    /// <inheritdoc cref="NodeHost.PeerCertificates"/>
+    public TlsFiles? PeerCertificates => host.PeerCertificates;
+
+    /// <inheritdoc cref="NodeHost.Events"/>
+    public IReadOnlyList<TimelineEvent> Events => host.Events;
+
+    /// <inheritdoc cref="NodeHost.DisconnectedPeers"/>
+    public IEnumerable<Member> DisconnectedPeers => host.DisconnectedPeers;
+
     /// <inheritdoc cref="NodeHost.Clients"/>
     public RecentClients Clients => host.Clients;
 

@@ -89,6 +89,8 @@ internal sealed class ClusterManager
 
         Print($"""
 
+            Dashboard: {_cluster.ClientUrl(1)}/ui/
+
             Three things to try:
               {_kvctlName} put greeting hello
               {_self} kill leader && {_kvctlName} get greeting

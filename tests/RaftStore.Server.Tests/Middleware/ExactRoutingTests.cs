@@ -37,7 +37,7 @@ public sealed class ExactRoutingTests(OneNode node)
     [InlineData("GET", "/v1%2Fstatus")]
     [InlineData("GET", "http://localhost/v1%2Fstatus")]
     [InlineData("GET", "/v1/st%61tus")]
-    [InlineData("GET", "/v1/locks")]
+    [InlineData("GET", "/v1/Locks")]
     [InlineData("GET", "/v1/leases/1/")]
     [InlineData("PUT", "/v1/KV/x")]
     [InlineData("PUT", "/V1/status")]

@@ -31,6 +31,8 @@ internal static class RouteExamples
         ["PUT /v1/kv"] = ("/v1/kv?key64=c2VjcmV0", "value"),
         ["DELETE /v1/kv"] = ($"/v1/kv?prefix={Prefix}", ""),
         ["POST /v1/txn"] = ("/v1/txn", $$"""{"encoding":"utf8","success":[{"get":{"key":"{{Prefix}}" } }]}"""),
+        ["GET /v1/prefixes"] = ($"/v1/prefixes?prefix={Prefix}", ""),
+        ["GET /v1/prefixes/largest"] = ($"/v1/prefixes/largest?prefix={Prefix}", ""),
         ["GET /v1/watch"] = ($"/v1/watch?key={Prefix}", ""),
         ["GET /v1/locks/{**name}"] = ($"/v1/locks/{Prefix}", ""),
         ["POST /v1/locks/{**name}"] = ($"/v1/locks/{Prefix}", """{"ttl":"1s","wait":"0s"}"""),

@@ -137,6 +137,7 @@ internal sealed class ClusterEndpoints(NodeService host, ServerSettings settings
             Disk = status.DiskShortage is { } shortage ? new(shortage.FreeBytes, shortage.NeededBytes) : null,
             Certificates = [.. host.Certificates.Select(files => new CertificateInfo(files.Purpose, files.Current.NotAfter))],
             Memory = new(memory.ResidentBytes, memory.LimitBytes, showsTotals ? memory.Parts.ToDictionary() : null),
+            DisconnectedPeers = host.DisconnectedPeers.Select(member => member.Name).ToArray() is { Length: > 0 } names ? names : null,
             SyncLatency = new(status.SyncLatency.P50Microseconds, status.SyncLatency.P99Microseconds, status.SyncLatency.MaxMicroseconds),
             Loading = status.Loading is { } loading ? new(loading.LastIncluded.Index, loading.LoadedBytes, loading.LengthBytes) : null,
             Divergence = status.Divergence is { } found ? new(found.Index, found.OwnHash, found.OtherHash, found.HasMajority) : null,

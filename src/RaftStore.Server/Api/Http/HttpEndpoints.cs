@@ -1,5 +1,6 @@
 using RaftStore.Contracts;
 using RaftStore.Server.Api.Http.Auth;
+using RaftStore.Server.Api.Http.Dashboard;
 using RaftStore.Server.Api.Http.Leases;
 using RaftStore.Server.Api.Http.Locks;
 using RaftStore.Server.Api.Http.Transactions;
@@ -21,6 +22,8 @@ internal static class HttpEndpoints
     public static void MapHttpApi(this IEndpointRouteBuilder routes)
     {
         MapKeys(routes.Group("Keys", "range", RequiredPermission.Keys));
+        MapInspection(routes.Group("Inspection", "inspection", RequiredPermission.Authenticated));
+        MapDashboard(routes.Group("Dashboard", "ui", RequiredPermission.None).RequireNodeState(RequiredNodeState.None));
         MapLeases(routes.Group("Leases", "leases", RequiredPermission.Authenticated));
         MapLocks(routes.Group("Locks", "locks", RequiredPermission.Keys));
         MapMaintenance(routes.Group("Maintenance", "settings", RequiredPermission.Settings));
@@ -68,15 +71,45 @@ internal static class HttpEndpoints
                 $"{Key} {Bounds} from_revision prev keys_only filter encoding progress Last-Event-ID", "text/event-stream");
     }
 
+    private static void MapInspection(IEndpointRouteBuilder routes)
+    {
+        const string Prefix = "prefix prefix64 consistency";
+        InspectionEndpoints inspection = routes.Create<InspectionEndpoints>();
+        routes.MapGet("/v1/prefixes", inspection.PrefixesAsync).RequirePermission(RequiredPermission.Keys)
+            .Describe<PrefixPage>("List the keys and prefixes one level below a prefix", $"{Prefix} limit cursor");
+        routes.MapGet("/v1/prefixes/largest", inspection.LargestAsync).RequirePermission(RequiredPermission.Keys)
+            .Describe<PrefixSizes>("Show the largest keys and prefixes below a prefix", Prefix);
+        routes.MapGet("/v1/locks", inspection.LocksAsync)
+            .Describe<LockList>("List the held locks with their waiters", $"{Prefix} limit");
+        routes.MapGet("/v1/traffic", inspection.TrafficAsync).RequirePermission(RequiredPermission.Metrics)
+            .Describe<TrafficReport>("Show this node's hottest keys and busiest clients");
+        routes.MapGet("/v1/events", inspection.EventsAsync).RequireNodeState(RequiredNodeState.None)
+            .Describe<ClusterEventList>("List the elections and membership changes that this node has seen");
+    }
+
+    private static void MapDashboard(IEndpointRouteBuilder routes)
+    {
+        DashboardFiles files = routes.Create<DashboardFiles>();
+        RouteGroupBuilder open = routes.MapGroup("").WithPolicy(policy => policy with { IsUnmetered = true });
+        open.MapGetAndHead("/ui", files.RedirectAsync);
+        open.MapGetAndHead("/ui/{**file}", files.GetAsync);
+
+        MemberProxy proxy = routes.ServiceProvider.GetRequiredService<MemberProxy>();
+        RouteGroupBuilder members = routes.MapGroup("").RequirePermission(RequiredPermission.Authenticated);
+        members.MapGet("/ui/proxy/{member}/{**path}", proxy.ForwardAsync);
+        members.MapPost("/ui/proxy/{member}/{**path}", proxy.ForwardAsync);
+        members.MapDelete("/ui/proxy/{member}/{**path}", proxy.ForwardAsync);
+    }
+
     private static void MapLeases(IEndpointRouteBuilder routes)
     {
         LeaseEndpoints leases = routes.Create<LeaseEndpoints>();
         routes.MapGet("/v1/leases", leases.HandleAllAsync)
-            .Describe<LeaseList>("List the leases", "consistency");
+            .Describe<LeaseList>("List the leases", "limit consistency");
         routes.MapPost("/v1/leases", leases.HandleAllAsync)
             .Describe<GrantLeaseRequest, LeaseInfo>("Grant a lease");
         routes.MapGet("/v1/leases/{lease}", leases.HandleOneAsync)
-            .Describe<LeaseInfo>("Read a lease", "keys encoding consistency");
+            .Describe<LeaseInfo>("Read a lease", "keys limit encoding consistency");
         routes.MapDelete("/v1/leases/{lease}", leases.HandleOneAsync)
             .Describe<DeleteResponse>("Revoke a lease and delete its keys");
         routes.MapPost("/v1/leases/{lease}/keepalive", leases.KeepAliveAsync).WithMetricName("keepalive")

@@ -6,12 +6,14 @@ namespace RaftStore.Server.Api.Http;
 /// <param name="IsStale"><c>consistency=stale</c>.</param>
 /// <param name="WantsKeys"><c>keys=true</c>.</param>
 /// <param name="Utf8"><c>encoding=utf8</c>.</param>
-internal readonly record struct ReadQuery(bool IsStale, bool WantsKeys, bool Utf8)
+/// <param name="Limit"><c>limit</c>; null if not given.</param>
+internal readonly record struct ReadQuery(bool IsStale, bool WantsKeys, bool Utf8, int? Limit)
 {
     /// <summary>Parses a query.</summary>
     /// <param name="showsKeys">True if the response can list keys, like the response for a single lease.</param>
+    /// <param name="hasList">True if the response has a list that <c>limit</c> can shorten.</param>
     /// <returns>The error, or null.</returns>
-    public static Problem? Parse(RequestTarget target, bool showsKeys, out ReadQuery parsed)
+    public static Problem? Parse(RequestTarget target, bool showsKeys, out ReadQuery parsed, bool hasList = false)
     {
         parsed = default;
         QueryReader query = new(target.Query);
@@ -28,6 +30,11 @@ internal readonly record struct ReadQuery(bool IsStale, bool WantsKeys, bool Utf
                 case "encoding" when showsKeys && query.Value is "utf8" or "base64":
                     parsed = parsed with { Utf8 = query.Value is "utf8" };
                     break;
+                case "limit" when hasList && int.TryParse(query.Value, NumberStyles.None, CultureInfo.InvariantCulture, out int limit) && limit > 0:
+                    parsed = parsed with { Limit = limit };
+                    break;
+                case "limit" when hasList:
+                    return new Problem(ProblemType.InvalidParameter, "'limit' must be a whole number above 0.");
                 case "consistency":
                     return new Problem(ProblemType.InvalidParameter, "'consistency' must be linearizable or stale.");
                 case "keys" when showsKeys:

@@ -8,6 +8,7 @@ internal sealed class WelcomeEndpoint(CommonHeaders common, ServerSettings setti
     private readonly byte[] _text = Encoding.UTF8.GetBytes($"""
         RaftStore {ServerVersion.Text}, node {settings.Name}: a replicated key-value store.
 
+        /ui/          the dashboard, for a browser
         /v1/kv/KEY    read a key with GET, write it with PUT, delete it with DELETE
         /v1/kv        list keys
         /v1/status    how this node is doing

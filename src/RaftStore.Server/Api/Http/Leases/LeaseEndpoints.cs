@@ -65,12 +65,12 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
     }
 
     /// <summary>Writes the lease's keys, as plain strings only if all of them are valid UTF-8.</summary>
-    private static async ValueTask WriteKeysAsync(PipeWriter writer, KvLease lease, bool utf8)
+    private static async ValueTask WriteKeysAsync(PipeWriter writer, KvLease lease, bool utf8, int limit)
     {
-        bool plain = utf8 && lease.Keys.All(key => Utf8.IsValid(key));
+        bool plain = utf8 && lease.Keys.Take(limit).All(key => Utf8.IsValid(key));
         writer.Write(!utf8 ? ",\"keys\":["u8 : plain ? ",\"encoding\":\"utf8\",\"keys\":["u8 : ",\"encoding\":\"base64\",\"keys\":["u8);
         bool isFirst = true;
-        foreach (byte[] key in lease.Keys)
+        foreach (byte[] key in lease.Keys.Take(limit))
         {
             writer.Write(isFirst ? ""u8 : ","u8);
             isFirst = false;
@@ -89,7 +89,7 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
             }
         }
 
-        writer.Write("]"u8);
+        writer.Write(lease.Keys.Count > limit ? "],\"more\":true"u8 : "]"u8);
     }
 
     private async ValueTask<Problem?> GrantAsync(HttpContext context, ApiRequest request)
@@ -128,7 +128,7 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
     private async ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request)
     {
         ReadQuery query = default;
-        if ((ParseId(request.Target, out long id) ?? ReadQuery.Parse(request.Target, showsKeys: true, out query)) is { } malformed)
+        if ((ParseId(request.Target, out long id) ?? ReadQuery.Parse(request.Target, showsKeys: true, out query, hasList: true)) is { } malformed)
         {
             return malformed;
         }
@@ -154,7 +154,7 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
         WriteLease(writer, view, lease);
         if (query.WantsKeys)
         {
-            await WriteKeysAsync(writer, lease, query.Utf8);
+            await WriteKeysAsync(writer, lease, query.Utf8, query.Limit ?? int.MaxValue);
         }
 
         writer.Write("}"u8);
@@ -163,7 +163,7 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
 
     private async ValueTask<Problem?> ListAsync(HttpContext context, ApiRequest request)
     {
-        if (ReadQuery.Parse(request.Target, showsKeys: false, out ReadQuery query) is { } malformed)
+        if (ReadQuery.Parse(request.Target, showsKeys: false, out ReadQuery query, hasList: true) is { } malformed)
         {
             return malformed;
         }
@@ -182,11 +182,16 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
         KvView view = read.View!;
         PipeWriter writer = Begin(context.Response, view);
         writer.Write("{\"leases\":["u8);
-        bool isFirst = true;
+        int written = 0;
         foreach (KvLease lease in view.Table<LeasesView>().All)
         {
-            writer.Write(isFirst ? ""u8 : ","u8);
-            isFirst = false;
+            if (written == query.Limit)
+            {
+                writer.Write("],\"more\":true}"u8);
+                return null;
+            }
+
+            writer.Write(written++ == 0 ? ""u8 : ","u8);
             WriteLease(writer, view, lease);
             writer.Write("}"u8);
             if (!await writer.SendAsync())

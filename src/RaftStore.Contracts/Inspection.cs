@@ -1,0 +1,70 @@
+using System.Text.Json.Serialization;
+
+namespace RaftStore.Contracts;
+
+/// <summary>A key, or a prefix that ends with <c>/</c>.</summary>
+/// <param name="Key">The whole key or prefix, base64 in JSON.</param>
+/// <param name="Keys">The number of keys with the prefix; 1 for a key.</param>
+/// <param name="Bytes">The size of the current keys and values, before compression. Absent for a prefix in <see cref="PrefixPage"/>.</param>
+public sealed record PrefixEntry(byte[] Key, bool IsPrefix, long Keys, long? Bytes = null);
+
+/// <summary>The response to <c>GET /v1/prefixes</c>: the keys and prefixes one level below a prefix, in byte order.</summary>
+/// <param name="Keys">The number of keys with the requested prefix, on all levels.</param>
+/// <param name="Cursor">The value to pass as <c>cursor</c> to get the next page; absent on the last page.</param>
+public sealed record PrefixPage(long Revision, long Keys, IReadOnlyList<PrefixEntry> Entries, string? Cursor = null);
+
+/// <summary>The response to <c>GET /v1/prefixes/largest</c>.</summary>
+/// <param name="Revision">The revision that was measured. It may be older than the store's, because results are cached.</param>
+/// <param name="Keys">The number of keys with the requested prefix.</param>
+/// <param name="Bytes">The size of those keys and their values.</param>
+/// <param name="Entries">The 20 largest keys and prefixes, largest first, on the first level that has more than one.</param>
+public sealed record PrefixSizes(long Revision, long Keys, long Bytes, IReadOnlyList<PrefixEntry> Entries);
+
+/// <summary>The response to <c>GET /v1/traffic</c>: estimates for the requests that one node has served recently.</summary>
+/// <param name="DurationMs">The time that the counts cover; 0 if this request started the sampling.</param>
+/// <param name="Keys">Up to 20 keys that the caller may read, most accessed first.</param>
+/// <param name="Clients">Up to 20 clients, busiest first.</param>
+public sealed record TrafficReport(long DurationMs, IReadOnlyList<HotKey> Keys, IReadOnlyList<BusyClient> Clients);
+
+/// <summary>How often a key was accessed.</summary>
+/// <param name="Key">The key, base64 in JSON.</param>
+/// <param name="IsPrefix">True for a range, or for a key of more than 256 bytes. <paramref name="Key"/> is then a prefix that covers it.</param>
+public sealed record HotKey(byte[] Key, bool IsPrefix, long Reads, long Writes);
+
+/// <summary>How many keys and ranges a client accessed.</summary>
+/// <param name="Name">The user or token; absent without authentication.</param>
+/// <param name="Address">The client's IP address.</param>
+public sealed record BusyClient(long Reads, long Writes, string? Name = null, string? Address = null);
+
+/// <summary>The response to <c>GET /v1/events</c>: the last 256 events that one node has seen since it started, oldest first.</summary>
+public sealed record ClusterEventList(IReadOnlyList<ClusterEvent> Events);
+
+/// <summary>An election or a membership change, as one node saw it.</summary>
+/// <param name="Time">When the node learned of it, by the node's clock.</param>
+/// <param name="AgeMs">How long ago that was. This does not depend on any clock being set correctly.</param>
+/// <param name="Kind"><c>started</c>, <c>leader-elected</c>, <c>leader-lost</c>, <c>leader-regained</c>, <c>stepped-down</c>, <c>member-added</c>,
+/// <c>member-promoted</c> or <c>member-removed</c>.</param>
+/// <param name="MemberId">The id of the member that the event is about.</param>
+/// <param name="Member">That member's name.</param>
+/// <param name="Reason">Why a leader stepped down.</param>
+public sealed record ClusterEvent(DateTimeOffset Time, long AgeMs, string Kind, long Term, string MemberId, string Member, string? Reason = null);
+
+/// <summary>The response to <c>GET /v1/locks</c>: the held locks that the caller may read, ordered by name.</summary>
+/// <param name="More">True if there may be more locks. Ask for a longer prefix.</param>
+public sealed record LockList(IReadOnlyList<LockQueueInfo> Locks, bool More = false);
+
+/// <summary>A lock with its holder and its waiters.</summary>
+/// <param name="Api"><c>http</c>, or <c>etcd</c> for a lock or an election of etcd's clients.</param>
+/// <param name="Token">The holder's fencing token. For <c>etcd</c>, the revision that created the holder's key.</param>
+/// <param name="Waiting">The number of waiters.</param>
+/// <param name="Waiters">The first 10 waiters, in order.</param>
+public sealed record LockQueueInfo(string Name, string Api, long Token, LockClaimInfo Holder, long Waiting, IReadOnlyList<LockClaimInfo> Waiters);
+
+/// <summary>The holder of a lock, or a waiter.</summary>
+/// <param name="Owner">The name that the client gave; may be empty. For etcd's clients, the value of their key.</param>
+/// <param name="Lease">The id of the claim's lease, a string in JSON.</param>
+/// <param name="Remaining">The time until the lease expires, as a duration.</param>
+public sealed record LockClaimInfo(
+    string Owner,
+    [property: JsonNumberHandling(JsonNumberHandling.AllowReadingFromString | JsonNumberHandling.WriteAsString)] long Lease,
+    string? Remaining = null);

@@ -1,0 +1,84 @@
+using System.Security.Cryptography;
+using Microsoft.AspNetCore.Http.Extensions;
+using RaftStore.Server.Connections;
+using RaftStore.Server.Middleware;
+
+namespace RaftStore.Server.Api.Http.Dashboard;
+
+/// <summary><c>/ui/</c>: the dashboard's files, which are embedded in this assembly. They hold no data, so anybody may read them.</summary>
+internal sealed class DashboardFiles(CommonHeaders common)
+{
+    /// <summary>Allows only this node's own files and API. Trusted Types without a policy make every attempt to set markup from a string throw.</summary>
+    internal const string ContentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "
+        + "base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'";
+
+    private const string Prefix = "/ui/";
+    private const int SliceBytes = 16 << 10;
+
+    /// <summary>The entity tag of each file, by resource name. A resource's name is its path.</summary>
+    private readonly Lazy<Dictionary<string, string>> _tags = new(() => typeof(DashboardFiles).Assembly.GetManifestResourceNames()
+        .Where(name => name.StartsWith(Prefix, StringComparison.Ordinal)).ToDictionary(name => name, TagOf, StringComparer.Ordinal));
+
+    /// <summary>Handles <c>GET /ui</c>. The location is relative, so it also works behind a proxy that adds a path.</summary>
+    public ValueTask<Problem?> RedirectAsync(HttpContext context, ApiRequest request)
+    {
+        common.Apply(context.Response);
+        context.Response.Redirect("ui/");
+        context.Response.ContentLength = 0;
+        return default;
+    }
+
+    /// <summary>Handles <c>GET /ui/FILE</c>.</summary>
+    public async ValueTask<Problem?> GetAsync(HttpContext context, ApiRequest request)
+    {
+        string name = request.Target.Path is Prefix ? Prefix + "index.html" : request.Target.Path.ToString();
+        if (!_tags.Value.TryGetValue(name, out string? tag))
+        {
+            return new Problem(ProblemType.NotFound, "The dashboard has no such file. It begins at /ui/.");
+        }
+
+        if (SlowClientLimiter.Check(context) is { } overloaded)
+        {
+            return overloaded;
+        }
+
+        HttpResponse response = context.Response;
+        IHeaderDictionary headers = response.Headers;
+        common.Apply(response);
+        (headers.ContentSecurityPolicy, headers.XContentTypeOptions, headers["Referrer-Policy"]) = (ContentSecurityPolicy, "nosniff", "no-referrer");
+
+        // The browser asks again on every load, so an upgraded node never runs with old files.
+        (headers.CacheControl, headers.ETag) = ("no-cache", tag);
+        if (context.Request.Headers.IfNoneMatch == tag)
+        {
+            response.StatusCode = StatusCodes.Status304NotModified;
+            return null;
+        }
+
+        await using Stream file = Open(name);
+        (response.ContentType, response.ContentLength) = (MediaTypeOf(name), file.Length);
+        if (!HttpMethods.IsHead(context.Request.Method))
+        {
+            await StreamCopyOperation.CopyToAsync(file, response.Body, count: null, SliceBytes, context.RequestAborted);
+        }
+
+        return null;
+    }
+
+    private static Stream Open(string name) => typeof(DashboardFiles).Assembly.GetManifestResourceStream(name)!;
+
+    private static string TagOf(string name)
+    {
+        using Stream file = Open(name);
+        return $"\"{Convert.ToHexStringLower(SHA256.HashData(file), 0, 8)}\"";
+    }
+
+    private static string MediaTypeOf(string name) => Path.GetExtension(name) switch
+    {
+        ".html" => "text/html; charset=utf-8",
+        ".js" => "text/javascript; charset=utf-8",
+        ".css" => "text/css; charset=utf-8",
+        ".svg" => "image/svg+xml",
+        _ => "text/plain; charset=utf-8",
+    };
+}

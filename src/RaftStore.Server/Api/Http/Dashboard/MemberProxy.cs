@@ -1,0 +1,129 @@
+using System.Net.Http.Headers;
+using System.Security.Cryptography.X509Certificates;
+using RaftStore.Cluster.Tls;
+using RaftStore.Server.Connections;
+using RaftStore.Server.Middleware;
+
+namespace RaftStore.Server.Api.Http.Dashboard;
+
+/// <summary><c>/ui/proxy/MEMBER/PATH</c>: forwards a request about one member to that member's client URL, so that the browser needs to reach only one node.
+/// Injected faults do not affect this route. Thread-safe.</summary>
+/// <remarks>The proxy has no permissions of its own. It passes on the caller's <c>Authorization</c> header, and never presents a certificate.</remarks>
+internal sealed class MemberProxy(NodeService node, BodyReader bodies, CommonHeaders common, ServerSettings settings) : IDisposable
+{
+    private const string Prefix = "/ui/proxy/";
+
+    /// <summary>The metrics, which are the longest response, take about a tenth of this.</summary>
+    private const int MaxResponseBytes = 1 << 20;
+
+    /// <summary>Limits the sockets and buffers that dashboards can use, per member.</summary>
+    private const int MaxConnections = 4;
+
+    /// <summary>A healthy member responds from memory, or after waiting 500 ms for the leader.</summary>
+    private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(2);
+
+    private readonly Lock _gate = new();
+    private HttpClient? _client;
+    private X509Certificate2Collection? _authorities;
+
+    /// <summary>Forwards a request, and responds with the member's status code and body.</summary>
+    public async ValueTask<Problem?> ForwardAsync(HttpContext context, ApiRequest request)
+    {
+        string[] parts = request.Target.Path[Prefix.Length..].ToString().Split('/', 2);
+        (string id, string path, string method) = (parts[0], parts[1], context.Request.Method);
+        if ((method, path) is not (("GET", "v1/status" or "v1/cluster" or "v1/events" or "v1/traffic" or "metrics") or (_, "v1/faults")))
+        {
+            return new Problem(ProblemType.NotFound, "The proxy serves v1/faults, and reads of v1/status, v1/cluster, v1/events, v1/traffic and metrics.");
+        }
+
+        if (node.Members?.Members.FirstOrDefault(known => known.Id.ToString() == id) is not { } member)
+        {
+            return new Problem(ProblemType.MemberNotFound, "No member has this id. GET /v1/cluster lists the members.");
+        }
+
+        // Credentials that arrived over TLS must not continue in plain text.
+        if (!Uri.TryCreate($"{member.ClientAddress}/{path}", UriKind.Absolute, out Uri? url)
+            || !(url.Scheme == Uri.UriSchemeHttps || (url.Scheme == Uri.UriSchemeHttp && settings.Tls is null)))
+        {
+            return Unreachable($"{member.Name} has not published a usable client URL. Check its --advertise.");
+        }
+
+        using BodyBuffer body = bodies.NewBuffer();
+        if ((QueryReader.ParseFlag(request.Target, known: null, out _) ?? SlowClientLimiter.Check(context)
+            ?? (HttpMethods.IsPost(method) ? await bodies.ReadJsonAsync(context, request.Policy, body) : null)) is { } refused)
+        {
+            return refused;
+        }
+
+        using HttpRequestMessage forwarded = new(HttpMethod.Parse(method), url);
+        forwarded.Content = HttpMethods.IsPost(method)
+            ? new ByteArrayContent(body.Bytes.ToArray()) { Headers = { ContentType = new MediaTypeHeaderValue(MediaTypes.Json) } } : null;
+        forwarded.Headers.Add(CommonHeaders.ClusterHeader, common.ClusterText);
+        if (context.Request.Headers.Authorization is [{ } credentials])
+        {
+            forwarded.Headers.TryAddWithoutValidation("Authorization", credentials);
+        }
+
+        return await SendAsync(context, forwarded, member.Name);
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _client?.Dispose();
+
+    private static Problem Unreachable(string detail) => new(ProblemType.MemberUnreachable, detail);
+
+    private async Task<Problem?> SendAsync(HttpContext context, HttpRequestMessage forwarded, string name)
+    {
+        string address = forwarded.RequestUri!.GetLeftPart(UriPartial.Authority);
+        try
+        {
+            using HttpResponseMessage response = await CurrentClient().SendAsync(forwarded, context.RequestAborted);
+            if (!response.Headers.TryGetValues(CommonHeaders.NodeHeader, out IEnumerable<string>? responder) || !responder.SequenceEqual([name]))
+            {
+                return Unreachable($"Another server responds at {address}. Check --advertise of {name}.") with { IsOutcomeUnknown = true };
+            }
+
+            // The member's own media type is not trusted: a browser must never render its response in this node's origin.
+            common.Apply(context.Response);
+            context.Response.StatusCode = (int)response.StatusCode;
+            context.Response.Headers.XContentTypeOptions = "nosniff";
+            WholeBody.Write(context.Response, response.Content.Headers.ContentType?.MediaType == "text/plain" ? "text/plain; charset=utf-8" : MediaTypes.Json,
+                await response.Content.ReadAsByteArrayAsync(context.RequestAborted));
+            return null;
+        }
+        catch (Exception failure) when (failure is HttpRequestException or OperationCanceledException or ObjectDisposedException)
+        {
+            string reason = failure is HttpRequestException ? failure.GetBaseException().Message.TrimEnd('.') : "timeout";
+            return Unreachable($"{settings.Name} cannot reach {name} at {address}: {reason}.") with { IsOutcomeUnknown = true };
+        }
+    }
+
+    /// <summary>Trusts the CAs of <c>--peer-tls-ca</c>, as <c>--join</c> does, or else those of the system. New CAs get a new client.</summary>
+    private HttpClient CurrentClient()
+    {
+        X509Certificate2Collection? authorities = node.PeerCertificates?.Current.Authorities;
+        lock (_gate)
+        {
+            if (_client is null || authorities != _authorities)
+            {
+                SocketsHttpHandler handler = new()
+                {
+                    AllowAutoRedirect = false,
+                    UseProxy = false,
+                    UseCookies = false,
+                    ConnectTimeout = Timeout,
+                    MaxConnectionsPerServer = MaxConnections,
+                };
+                if (authorities is not null)
+                {
+                    handler.SslOptions.Trust(authorities);
+                }
+
+                _client?.Dispose();
+                (_client, _authorities) = (new HttpClient(handler) { Timeout = Timeout, MaxResponseContentBufferSize = MaxResponseBytes }, authorities);
+            }
+
+            return _client;
+        }
+    }
+}

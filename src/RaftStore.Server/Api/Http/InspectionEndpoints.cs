@@ -1,0 +1,100 @@
+using System.Buffers.Text;
+using RaftStore.Contracts;
+using RaftStore.Kv;
+using RaftStore.Server.Connections;
+using RaftStore.Server.Middleware;
+using RaftStore.Services.Inspection;
+
+namespace RaftStore.Server.Api.Http;
+
+/// <summary>Overviews for operators and the dashboard: prefixes, locks, traffic and events.</summary>
+internal sealed class InspectionEndpoints(
+    KvService store, NodeService node, PrefixService prefixes, TrafficSampler traffic, BodyReader bodies, CommonHeaders common)
+{
+    private const KvParameters ForPrefix = KvParameters.Prefix | KvParameters.Consistency;
+    private const int DefaultLimit = 100;
+    private const int MaxRanked = 20;
+
+    /// <summary>Handles <c>GET /v1/prefixes</c>.</summary>
+    public ValueTask<Problem?> PrefixesAsync(HttpContext context, ApiRequest request) =>
+        ReadAsync(context, request, ForPrefix | KvParameters.Limit | KvParameters.Cursor, (query, reader) =>
+        {
+            if (!Base64Url.IsValid(query.Cursor))
+            {
+                return new(new Problem(ProblemType.InvalidCursor, "The cursor is damaged. Start again without it."));
+            }
+
+            long keys = reader.Read(new RangeQuery(query.Range)).Count();
+            List<PrefixNode> entries = PrefixService.List(reader, query.Prefix ?? [], Base64Url.DecodeFromChars(query.Cursor), query.Limit, out byte[]? next);
+            PrefixPage page = new(reader.View.Revision, keys, [.. entries.Select(Describe)], next is null ? null : Base64Url.EncodeToString(next));
+            return new(common.WriteJson(context.Response, page, page.Revision));
+        });
+
+    /// <summary>Handles <c>GET /v1/prefixes/largest</c>.</summary>
+    public ValueTask<Problem?> LargestAsync(HttpContext context, ApiRequest request) => ReadAsync(context, request, ForPrefix, async (query, reader) =>
+    {
+        PrefixUsage usage = await prefixes.MeasureAsync(reader, query.Prefix ?? [], context.RequestAborted);
+        return common.WriteJson(context.Response, new PrefixSizes(usage.Revision, usage.Keys, usage.Bytes, [.. usage.Largest.Select(Describe)]));
+    });
+
+    /// <summary>Handles <c>GET /v1/locks</c>.</summary>
+    public ValueTask<Problem?> LocksAsync(HttpContext context, ApiRequest request) =>
+        ReadAsync(context, request, ForPrefix | KvParameters.Limit, (query, reader) =>
+        {
+            List<HeldLock> locks = HeldLocks.List(reader, query.Prefix ?? [], query.Limit, out bool more);
+            return new(common.WriteJson(context.Response, new LockList([.. locks.Select(held => Describe(held, reader.View))], more), reader.View.Revision));
+        });
+
+    /// <summary>Handles <c>GET /v1/traffic</c>.</summary>
+    public ValueTask<Problem?> TrafficAsync(HttpContext context, ApiRequest request)
+    {
+        if (QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed)
+        {
+            return new(malformed);
+        }
+
+        Traffic sampled = traffic.Read();
+        return new(common.WriteJson(context.Response, new TrafficReport(
+            sampled.DurationMs,
+            [
+                .. sampled.Keys.Where(key => store.MayStillRead(request.Call, key.Item.ToRange())).Take(MaxRanked)
+                    .Select(key => new HotKey(key.Item.ToBytes(), key.Item.IsPrefix, key.Reads, key.Writes)),
+            ],
+            [.. sampled.Clients.Take(MaxRanked).Select(one => new BusyClient(one.Reads, one.Writes, one.Item.Name, one.Item.Address?.ToString()))])));
+    }
+
+    /// <summary>Handles <c>GET /v1/events</c>.</summary>
+    public ValueTask<Problem?> EventsAsync(HttpContext context, ApiRequest request) => new(QueryReader.ParseFlag(request.Target, known: null, out _)
+        ?? common.WriteJson(context.Response, new ClusterEventList(
+        [
+            .. node.Events.Select(one =>
+                new ClusterEvent(one.Time, Environment.TickCount64 - one.TickMs, one.Kind, one.Term, one.Member.ToString(), one.Name, one.Reason)),
+        ])));
+
+    private static PrefixEntry Describe(PrefixNode entry) => new(entry.Key, entry.IsPrefix, entry.Keys, entry.Bytes);
+
+    private static LockQueueInfo Describe(HeldLock held, KvView view)
+    {
+        LeasesView leases = view.Table<LeasesView>();
+        LockClaimInfo[] claims =
+        [
+            .. held.Claims.Select(claim => new LockClaimInfo(claim.Owner, claim.Lease,
+                leases.Find(claim.Lease) is { } lease ? ApiDuration.Format(Math.Max(0, leases.EndOf(lease) - view.ClusterTimeMs)) : null)),
+        ];
+        return new LockQueueInfo(held.Name, held.IsEtcd ? "etcd" : "http", held.Claims[0].Token, claims[0], held.Waiting, claims[1..]);
+    }
+
+    /// <summary>Parses the query, and responds from a reader that checks the caller's permissions.</summary>
+    private async ValueTask<Problem?> ReadAsync(
+        HttpContext context, ApiRequest request, KvParameters allowed, Func<KvRequest, KvReader, ValueTask<Problem?>> respond)
+    {
+        using KvRequest query = new(bodies.NewBuffer()) { Limit = DefaultLimit };
+        if ((KvRequestParser.Parse(request.Target, query) ?? KvRequestParser.CheckAllowed(query, allowed, "this request")) is { } malformed)
+        {
+            return malformed;
+        }
+
+        using ReadOutcome read = await store.ReadAsync(request.Call, query.Constraints with { ReadsKeys = true, IsInspection = true });
+        return KvReads.SetStaleness(context.Response, read) ?? SlowClientLimiter.Check(context) ?? await respond(query, read.Reader!);
+    }
+}

@@ -1,0 +1,113 @@
+import { html, render, useEffect, useErrorBoundary, useState } from './lib/preact.js';
+import { isLoggedIn, logIn, logOut } from './lib/api.js';
+import { link, useAction, useRoute, useTask } from './lib/hooks.js';
+import { describeCluster } from './lib/model.js';
+import { Monitor } from './lib/monitor.js';
+import { Backups } from './views/backups.js';
+import { Badge, Empty, Failure } from './views/components.js';
+import { Keys } from './views/keys.js';
+import { Locks } from './views/locks.js';
+import { Load, Overview } from './views/overview.js';
+
+const THEME = 'raftstore.theme';
+const PAGES = [
+  { path: '', title: 'Cluster', View: Overview },
+  { path: 'load', title: 'Load', View: Load },
+  { path: 'keys', title: 'Keys', View: Keys, readsStore: true },
+  { path: 'locks', title: 'Locks', more: ' and leases', View: Locks, readsStore: true },
+  { path: 'backups', title: 'Backups', more: ' and alarms', View: Backups },
+];
+
+function App() {
+  const [needsLogin, setNeedsLogin] = useState(false);
+  const endSession = () => {
+    logOut();
+    setNeedsLogin(true);
+  };
+  return needsLogin ? html`<${Login} onDone=${() => setNeedsLogin(false)} />` : html`<${Dashboard} onLogOut=${endSession} />`;
+}
+
+function Dashboard({ onLogOut }) {
+  const [{ monitor }, setState] = useState({});
+  useTask(signal => {
+    const started = new Monitor(() => signal.aborted || (started.error?.status === 401 ? onLogOut() : setState({ monitor: started })), signal);
+  }, []);
+  const route = useRoute();
+  const page = PAGES.find(one => one.path === route.page) ?? PAGES[0];
+  const model = monitor?.cluster && describeCluster(monitor);
+  useEffect(() => void (document.title = [page.title, monitor?.self?.name, 'RaftStore'].filter(Boolean).join(' · ')));
+  return html`
+    <header class="top">
+      <a class="brand" href=${link('')}><img src="icon.svg" alt="" />RaftStore</a>
+      <nav aria-label="Pages">
+        ${PAGES.map(one => html`<a href=${link(one.path)} aria-current=${one === page && 'page'}>${one.title}<span>${one.more}</span></a>`)}
+      </nav>
+      <div class="actions">
+        ${model && html`<${Health} alarms=${model.alarms} isOffline=${monitor.error} />`}
+        <${ThemeSwitch} />
+        ${isLoggedIn() && html`<button onClick=${onLogOut}>Log out</button>`}
+      </div>
+    </header>
+    <main class=${monitor?.error && 'offline'}>
+      <h1>${page.title}</h1>
+      ${monitor?.error && html`<${Offline} error=${monitor.error} members=${model?.members.filter(member => member !== model.self)} />`}
+      ${model && page.readsStore && model.self?.health !== 'healthy' && html`
+        <p class="notice warn" role="status">
+          <b>This data may be stale.</b> It is the copy on ${monitor.self.name}, which ${model.self?.healthy ? 'is behind' : 'has no leader and cannot write'}.
+        </p>`}
+      ${model ? html`<${Page} key=${page.path} View=${page.View} model=${model} monitor=${monitor} parameters=${route.parameters} />`
+        : !monitor?.error && html`<${Empty}>${monitor ? `${monitor.self.name} is ${monitor.self.phase}: ${monitor.self.detail}` : 'Loading…'}<//>`}
+    </main>`;
+}
+
+/** A page that throws must not leave old data on the screen as if it were current. */
+function Page({ View, ...props }) {
+  const [error] = useErrorBoundary(reportError);
+  return error ? html`<p class="notice bad" role="alert"><b>This page failed.</b> Reload it. ${error.message}</p>` : html`<${View} ...${props} />`;
+}
+
+const Health = ({ alarms, isOffline }) => html`
+  <a href=${link('backups')} aria-live="polite">
+    <${Badge} tone=${isOffline || alarms.some(alarm => alarm.tone === 'bad') ? 'bad' : alarms.length > 0 ? 'warn' : 'good'}>
+      ${isOffline ? 'Offline' : alarms.length === 0 ? 'Healthy' : alarms.length === 1 ? '1 alarm' : `${alarms.length} alarms`}
+    <//>
+  </a>`;
+
+const Offline = ({ error, members = [] }) => html`
+  <p class="notice bad" role="alert">
+    <b>${error.message}</b> This page is out of date, and keeps retrying.
+    ${members.filter(member => /^https?:\/\//.test(member.client)).map(member => html` <a href="${member.client}/ui/">Open ${member.name}</a>`)}
+  </p>`;
+
+function ThemeSwitch() {
+  const toggle = () => {
+    const isDark = (document.documentElement.dataset.theme || (matchMedia('(prefers-color-scheme: dark)').matches && 'dark')) === 'dark';
+    localStorage.setItem(THEME, document.documentElement.dataset.theme = isDark ? 'light' : 'dark');
+  };
+  return html`
+    <button class="icon" aria-label="Switch between light and dark" title="Switch between light and dark" onClick=${toggle}>
+      <svg viewBox="0 0 16 16"><circle cx="8" cy="8" r="6.2" /><path d="M8 1.8a6.2 6.2 0 0 1 0 12.4z" /></svg>
+    </button>`;
+}
+
+function Login({ onDone }) {
+  const [run, { busy, error }] = useAction();
+  const submit = event => {
+    event.preventDefault();
+    const { user, secret } = event.target.elements;
+    run(() => logIn(user.value.trim(), secret.value).then(onDone));
+  };
+  return html`
+    <main class="login">
+      <form class="card stack" onSubmit=${submit}>
+        <h1 class="brand"><img src="icon.svg" alt="" />RaftStore</h1>
+        <label>User<input name="user" autocomplete="username" autocapitalize="off" placeholder="Leave empty for a token" autofocus /></label>
+        <label>Password or token<input name="secret" type="password" autocomplete="current-password" required /></label>
+        <${Failure} error=${error} />
+        <button class="primary" disabled=${busy}>${busy ? 'Logging in…' : 'Log in'}</button>
+      </form>
+    </main>`;
+}
+
+document.documentElement.dataset.theme = localStorage.getItem(THEME) ?? '';
+render(html`<${App} />`, document.getElementById('app'));

@@ -1,0 +1,107 @@
+// Requests to the node that served this page. Paths are relative, so the dashboard also works behind a proxy that adds a path.
+import { encode, toBase64Url } from './bytes.js';
+
+const TOKEN = 'raftstore.token';
+const TIMEOUT_MS = 30_000;
+
+let authorization = sessionStorage.getItem(TOKEN);
+
+export const isLoggedIn = () => authorization !== null;
+export const sleep = ms => new Promise(resolve => setTimeout(resolve, ms));
+
+/** Sends a request. A failure throws an Error with `status` (0 without a response), and the API's `type`, `outcome` and `headers`. */
+export async function request(path, { method = 'GET', query = {}, headers = {}, json, body, signal = AbortSignal.timeout(TIMEOUT_MS) } = {}) {
+  const url = new URL(`../${path}`, location.href);
+  url.search = new URLSearchParams(Object.entries(query).filter(([, value]) => value != null));
+  const response = await fetch(url, {
+    method,
+    signal,
+    cache: 'no-store',
+    body: json ? JSON.stringify(json) : body,
+    headers: { 'X-Requested-With': 'dashboard', ...authorization && { authorization }, ...json && { 'Content-Type': 'application/json' }, ...headers },
+  }).catch(() => {
+    throw Object.assign(new Error('The node does not respond.'), { status: 0, outcome: method === 'GET' ? undefined : 'unknown' });
+  });
+  if (response.ok) return response;
+  const problem = await response.json().catch(() => ({}));
+  throw Object.assign(new Error(problem.detail ?? `The node responded with status ${response.status}.`),
+    { status: response.status, type: problem.type?.split(':').pop(), outcome: problem.outcome, headers: response.headers });
+}
+
+export const get = async (path, query) => (await request(path, { query })).json();
+
+/** Reads this node's own copy of the store. That needs no quorum, and puts no load on the leader. */
+export const read = (path, query) => get(path, { ...query, consistency: 'stale' });
+
+/** A key now, or at a revision. If the key does not exist, `bytes` is null, and `revision` is that of its deletion, or 0. */
+export async function readKey(key, revision) {
+  try {
+    const response = await request('v1/kv', { query: { key64: toBase64Url(key), revision, consistency: 'stale' } });
+    const header = name => response.headers.get(`RaftStore-${name}`);
+    return {
+      bytes: new Uint8Array(await response.arrayBuffer()),
+      revision: Number(header('Mod-Revision')),
+      created: Number(header('Create-Revision')),
+      version: Number(header('Version')),
+      lease: header('Lease'),
+    };
+  } catch (error) {
+    if (error.type !== 'key-not-found') throw error;
+    return { bytes: null, revision: Number(error.headers.get('RaftStore-Deleted-Revision')) };
+  }
+}
+
+/** Puts a value, or deletes the key if `bytes` is null, but only if the key is still as in `base`. A put keeps the key's lease. */
+export const writeKey = (key, bytes, base) => request('v1/kv', {
+  method: bytes ? 'PUT' : 'DELETE',
+  query: { key64: toBase64Url(key), lease: bytes && base.lease },
+  headers: { 'If-Match': `"${base.bytes ? base.revision : 0}"` },
+  body: bytes,
+});
+
+/** Watches until the signal aborts, and resumes after a broken connection. EventSource cannot do this, because it cannot send a token. */
+export async function watch(query, signal, onEvents, onError) {
+  let lastId = null;
+  while (!signal.aborted) {
+    try {
+      const response = await request('v1/watch', { query: { ...query, keys_only: true }, headers: lastId ? { 'Last-Event-ID': lastId } : {}, signal });
+      const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
+      let rest = '';
+      for (let chunk; !(chunk = await reader.read()).done;) {
+        const messages = (rest + chunk.value).split('\n\n');
+        rest = messages.pop();
+        const data = messages.map(message => JSON.parse(message.match(/^data: (.*)$/m)?.[1] ?? '{}'));
+        lastId = data.findLast(one => one.revision)?.revision ?? lastId;
+        onEvents(data.flatMap(one => one.events ?? []));
+      }
+    } catch (error) {
+      if (signal.aborted) return;
+      lastId = error.type === 'compacted' ? null : lastId;
+      onError?.(error);
+    }
+    await sleep(2000);
+  }
+}
+
+/** Logs in with a password, or with a token if there is no user name. A token lasts as long as the tab. */
+export async function logIn(user, secret) {
+  try {
+    const token = user ? (await (await request('v1/auth/login', { method: 'POST', json: { user, password: secret } })).json()).token : secret.trim();
+    authorization = `Bearer ${token}`;
+  } catch (error) {
+    // Issuing a token needs a quorum, but checking a password does not. The password is never stored, so a reload asks for it again.
+    if (error.status < 500) throw error;
+    authorization = `Basic ${btoa(String.fromCharCode(...encode(`${user}:${secret}`)))}`;
+  }
+
+  await get('v1/status').catch(error => {
+    logOut();
+    throw error;
+  });
+  if (authorization.startsWith('Bearer')) sessionStorage.setItem(TOKEN, authorization);
+}
+
+export function logOut() {
+  authorization = null;
+  sessionStorage.removeItem(TOKEN);
+}

@@ -1,0 +1,93 @@
+// Derives what the pages show from what the Monitor has collected.
+import { count, duration, size, time } from './format.js';
+
+/** Readable on both backgrounds. None is red or amber, because those colours mean trouble. */
+const COLORS = ['#6672f0', '#12a5a0', '#c45fd0', '#3d9be9', '#7da32c', '#a8815c', '#7d8aa3'];
+const CERTIFICATE_NOTICE_MS = 14 * 86_400_000;
+
+export const colorOf = id => COLORS[(id - 1) % COLORS.length];
+
+export function describeCluster(monitor) {
+  const { cluster, reports } = monitor;
+
+  // Only a leader reports members as healthy. A follower may still name a leader that it can no longer reach.
+  const hasLeader = cluster.members.some(member => member.healthy);
+  const members = cluster.members.map(member => describeMember({ ...member, ...reports.get(member.id) }, monitor, hasLeader));
+  const leader = members.find(member => member.role === 'leader');
+  const events = mergeEvents(members);
+  const election = leader && events.find(event => event.kind === 'leader-elected' && event.term === cluster.term);
+  const links = members.flatMap((a, i) => members.slice(i + 1).map(b => ({ a, b, state: linkState(a, b, leader) })));
+  const self = members.find(member => member.id === monitor.self.id);
+  return { members, leader, election, events, links, self, term: cluster.term, alarms: findAlarms(members, leader, links, monitor) };
+}
+
+function describeMember(member, { cluster, earlierCommitIndex }, hasLeader) {
+  const { status, healthy } = member;
+  const isVoter = member.role === 'voter';
+  const ownRole = status?.role === 'leader' ? 'old leader' : status?.role;
+  const role = !isVoter ? 'learner' : healthy ? (member.name === cluster.leader ? 'leader' : 'follower') : ownRole ?? 'voter';
+
+  // Under load, a member always lacks the newest few entries. It lags only if it lacks entries that were committed a second ago.
+  const position = member.lastContactMs == null ? status?.appliedIndex : Math.min(member.matchIndex, member.appliedIndex);
+  const isBehind = hasLeader && position < earlierCommitIndex;
+  const lag = !hasLeader || position == null ? null : isBehind || !healthy ? Math.max(0, cluster.commitIndex - position) : member.lag;
+  const [health, tone] = status?.phase && status.phase !== 'running' ? [status.phase, status.phase === 'quarantined' ? 'bad' : 'warn']
+    : healthy ? (isBehind ? ['lagging', 'warn'] : ['healthy', 'good'])
+    : !status ? ['unreachable', 'bad'] : hasLeader ? ['cut off', 'bad'] : ['no leader', 'warn'];
+  return { ...member, isVoter, role, lag, isBehind, health, tone };
+}
+
+function linkState(a, b, leader) {
+  const directions = [[a, b], [b, a]];
+  const faults = directions.flatMap(([one, other]) => [...one.faults?.to ?? [], ...one.faults?.from ?? []].filter(fault => fault.peer === other.name));
+  if (faults.some(fault => fault.drop) || directions.some(([one, other]) => one.status?.disconnectedPeers?.includes(other.name))) return 'cut';
+  if (faults.length > 0) return 'delayed';
+  if (a === leader || b === leader) return a.healthy && b.healthy ? 'replicating' : 'cut';
+  return a.status || b.status ? 'connected' : 'unknown';
+}
+
+/** One list for the cluster, newest first. Several members see the same event; the earliest of them has the best time. */
+function mergeEvents(members) {
+  const merged = new Map();
+  let term = 0;
+  for (const event of members.flatMap(({ name, events }) => events.map(one => ({ ...one, seenBy: [name] }))).sort((a, b) => a.at - b.at)) {
+    // After an election, it is no news that a slow member has lost the old leader.
+    term = event.kind === 'leader-elected' ? Math.max(term, event.term) : term;
+    if (event.kind === 'leader-lost' && event.term < term) continue;
+    const id = event.kind.startsWith('member-') ? `${event.kind} ${event.memberId}` : event.kind === 'leader-elected' ? event.term : event;
+    if (merged.has(id)) merged.get(id).seenBy.push(...event.seenBy);
+    else merged.set(id, event);
+  }
+  return [...merged.values()].reverse();
+}
+
+function findAlarms(members, leader, links, { self, backups }) {
+  const alarms = [];
+  const raise = (condition, tone, title, advice) => condition && alarms.push({ tone, title, advice });
+  const voters = members.filter(member => member.isVoter);
+  raise(!leader, 'bad', 'No leader', `Writes fail until ${Math.floor(voters.length / 2) + 1} of the ${voters.length} voters can reach each other.`);
+  raise(self.quota?.readOnly, 'bad', 'The store is read-only', 'The setting readOnly refuses every put.');
+  raise(self.quota?.alarm && !self.quota.readOnly, 'bad', 'The store is nearly full', `Delete keys, or raise the quota of ${size(self.quota?.limitBytes)}.`);
+  for (const { name, status, health, lag, lastContactMs, hasLogSpace, hasMemory, error } of members) {
+    const silence = lastContactMs == null ? 'The leader has never heard from it.' : `The leader last heard from it ${duration(lastContactMs)} ago.`;
+    raise(health === 'unreachable' && (leader || error), 'bad', `${name} is unreachable`, leader ? `${silence} Check its process.` : error?.message);
+    raise(health === 'cut off', 'bad', `${name} is cut off`, `${silence} Its process runs, so check the network.`);
+    raise(health === 'lagging', 'warn', `${name} lags by ${count(lag, 'entry', 'entries')}`, 'Check its disk and its network.');
+    raise(health === 'quarantined', 'bad', `${name} is quarantined`, `Its state differs from the others'. Run: kvctl member repair ${name}`);
+    raise((status?.hasLogSpace ?? hasLogSpace) === false, 'bad', `The disk of ${name} is full`, 'Free some space, or enlarge the disk.');
+    raise((status?.hasMemory ?? hasMemory) === false, 'bad', `${name} is short of memory`, 'Delete keys, or raise its --max-memory.');
+    for (const certificate of status?.certificates ?? []) {
+      raise(Date.parse(certificate.notAfter) - Date.now() < CERTIFICATE_NOTICE_MS, 'warn', `The certificate of ${name} for ${certificate.for} expires`,
+        `Renew it before ${time(certificate.notAfter)}.`);
+    }
+  }
+  for (const { a, b, state } of links) {
+    raise(state === 'cut' && a.healthy && b.healthy, 'warn', `The link between ${a.name} and ${b.name} is cut`, 'Neither of them could lead the other.');
+  }
+
+  const { target, lastError, lastSuccess, intervalMs } = backups.data ?? {};
+  raise(target && lastError, 'bad', 'Backups fail', lastError);
+  raise(target && !lastError && Date.now() - Date.parse(lastSuccess) > 2 * intervalMs, 'warn', 'A backup is overdue',
+    `The last one is from ${time(lastSuccess)}.`);
+  return alarms;
+}

@@ -1,0 +1,30 @@
+import { html, useEffect } from '../lib/preact.js';
+import { duration, size, time } from '../lib/format.js';
+import { Alarms, Card, Empty, Loaded, Table, Tile } from './components.js';
+
+const ago = when => `${duration(Date.now() - Date.parse(when))} ago`;
+
+export function Backups({ model: { alarms }, monitor }) {
+  useEffect(() => void monitor.pollBackups().then(monitor.onChange), []);
+  const { data } = monitor.backups;
+  const backups = (data?.backups ?? []).toSorted((a, b) => Date.parse(b.time) - Date.parse(a.time));
+  return html`
+    ${alarms.length > 0 ? html`<${Alarms} alarms=${alarms} />` : html`<p class="notice good"><b>No alarms.</b> Nothing needs your attention.</p>`}
+    ${data?.target && html`
+      <div class="grid three">
+        <${Tile} label="Last backup" value=${data.lastSuccess ? ago(data.lastSuccess) : 'None yet'} tone=${data.lastError && 'bad'}>
+          ${data.lastError ? 'The last attempt failed' : data.lastSuccess && time(data.lastSuccess)}
+        <//>
+        <${Tile} label="Schedule" value="Every ${duration(data.intervalMs)}"><span class="key">${data.target}</span><//>
+        <${Tile} label="Archived up to" value=${data.archivedRevision ? `Revision ${data.archivedRevision}` : 'Nothing yet'}>
+          The store is at revision ${monitor.self.revision}
+        <//>
+      </div>`}
+    <${Card} title="Backups">
+      <${Loaded} result=${monitor.backups}>${({ target }) => target ? html`
+        <${Table} columns=${['Name', 'Time', '#Age', '#Revision', '#Size']} empty="There is no backup yet."
+          rows=${backups.map(one => [html`<span class="key">${one.name}</span>`, time(one.time), ago(one.time), one.revision, size(one.bytes)])} />`
+        : html`<${Empty}>Automatic backups are off. To turn them on, start the nodes with <code>--backup-to</code>.<//>`}
+      <//>
+    <//>`;
+}

@@ -1,0 +1,53 @@
+import { html } from '../lib/preact.js';
+import { colorOf } from '../lib/model.js';
+
+export const Card = ({ title, note, actions, children }) => html`
+  <section class="card" aria-label=${title}>
+    <header><h2>${title}</h2>${note && html`<span class="muted">${note}</span>`}<div class="actions">${actions}</div></header>
+    ${children}
+  </section>`;
+
+export const Tile = ({ label, value, tone, children }) => html`
+  <section class="card tile" aria-label=${label}>
+    <h2>${label}</h2>
+    <strong class=${tone}>${value}</strong>
+    <div class="muted">${children}</div>
+  </section>`;
+
+export const Badge = ({ tone, children }) => html`<span class="badge ${tone}">${children}</span>`;
+export const Empty = ({ children }) => html`<p class="empty">${children}</p>`;
+export const MemberName = ({ id, name }) => html`<span class="member"><i style=${{ background: colorOf(id) }} />${name}</span>`;
+
+export const Failure = ({ error }) => error && html`
+  <p class="notice bad" role="alert">${error.message}${error.outcome === 'unknown' && ' The change may have been applied. Check before you retry.'}</p>`;
+
+/** Shows the result of usePoll. The child is a function of the data. */
+export const Loaded = ({ result: { data, error }, children }) => error ? html`<${Empty}>${error.message}<//>`
+  : data ? children(data) : html`<${Empty}>Loading…<//>`;
+
+/** A column whose name begins with # holds numbers. Each row is a list of cells. */
+export function Table({ columns, rows, empty }) {
+  const classes = columns.map(name => name.startsWith('#') ? 'number' : null);
+  return rows.length === 0 ? html`<${Empty}>${empty}<//>` : html`
+    <div class="scroll" tabindex="0">
+      <table>
+        <thead><tr>${columns.map((name, i) => html`<th class=${classes[i]}>${name.replace('#', '')}</th>`)}</tr></thead>
+        <tbody>${rows.map(row => html`<tr>${row.map((cell, i) => html`<td class=${classes[i]}>${cell}</td>`)}</tr>`)}</tbody>
+      </table>
+    </div>`;
+}
+
+/** A ranking. Each row is { label, note, value, text }, and its bar shows the value as a share of `max`. */
+export const Bars = ({ rows, max, empty }) => rows.length === 0 ? html`<${Empty}>${empty}<//>` : html`
+  <ol class="bars">
+    ${rows.map(row => html`
+      <li>
+        <span class="label">${row.label}</span><span class="muted">${row.note}</span><b>${row.text}</b>
+        <span class="bar"><i style=${{ width: `${100 * row.value / (max ?? rows[0].value)}%` }} /></span>
+      </li>`)}
+  </ol>`;
+
+export const Alarms = ({ alarms }) => html`
+  <div class="alarms" role="region" aria-label="Alarms">
+    ${alarms.map(alarm => html`<p class="notice ${alarm.tone}"><b>${alarm.title}.</b> ${alarm.advice}</p>`)}
+  </div>`;

@@ -1,0 +1,112 @@
+// One key: its value and its history, kept current by a watch.
+import { html, useRef, useState } from '../lib/preact.js';
+import { readKey, watch, writeKey } from '../lib/api.js';
+import { asText, showKey, toBase64Url } from '../lib/bytes.js';
+import { size } from '../lib/format.js';
+import { link, repeat, useAction, useTask } from '../lib/hooks.js';
+import { Badge, Card, Empty, Failure, Loaded } from './components.js';
+import { Diff, Editor, Value } from './value.js';
+
+const PAGE = 10;
+
+/** Reads a key's versions, newest first: each is at the revision before the next one. `known` has the versions of the last call. */
+async function readHistory(name, wanted, known) {
+  const versions = [await readKey(name)];
+  try {
+    while (versions.at(-1).revision > 0 && versions.length <= wanted) {
+      const { revision } = versions.at(-1);
+      versions.push(known.find((_, i) => known[i - 1]?.revision === revision) ?? await readKey(name, revision - 1));
+    }
+    return { versions };
+  } catch (error) {
+    if (error.type !== 'compacted') throw error;
+    return { versions, isCompacted: true };
+  }
+}
+
+/** Reloads after a change, but at most once a second, however hot the key is. */
+function useHistory(name, wanted, reloads) {
+  const [result, setResult] = useState({});
+  const isStale = useRef();
+  const known = useRef([]);
+  useTask(signal => watch({ key64: toBase64Url(name) }, signal, () => isStale.current = true, () => isStale.current = true), []);
+  useTask(signal => repeat(async round => {
+    if (round > 0 && !isStale.current) return;
+    isStale.current = false;
+    const next = await readHistory(name, wanted, known.current).then(data => ({ data }), error => ({ error }));
+    if (signal.aborted) return;
+    known.current = next.data?.versions ?? [];
+    setResult(next);
+  }, 1000, signal), [wanted, reloads]);
+  return result;
+}
+
+function download(name, bytes) {
+  const href = URL.createObjectURL(new Blob([bytes], { type: 'application/octet-stream' }));
+  Object.assign(document.createElement('a'), { href, download: showKey(name).split('/').pop() || 'value' }).click();
+  URL.revokeObjectURL(href);
+}
+
+export function Key({ name, onChange }) {
+  const [wanted, setWanted] = useState(PAGE);
+  const [reloads, setReloads] = useState(0);
+  const [editing, setEditing] = useState(null);
+  const [deleting, setDeleting] = useState(null);
+  const [run, { busy, error }] = useAction();
+  const result = useHistory(name, wanted, reloads);
+  const current = result.data?.versions[0];
+  const edit = bytes => setEditing({ base: current, bytes: bytes ?? new Uint8Array() });
+  const done = () => {
+    setEditing(null);
+    setDeleting(null);
+    setReloads(count => count + 1);
+    onChange();
+  };
+  const actions = !current || editing ? null : deleting ? html`
+    <button class="danger" disabled=${busy} onClick=${() => run(() => writeKey(name, null, deleting).finally(done))}>Delete version ${deleting.version}</button>
+    <button onClick=${() => setDeleting(null)}>Cancel</button>` : html`
+    <button class="primary" onClick=${() => edit(current.bytes)}>${current.bytes ? 'Edit' : 'Create'}</button>
+    ${current.bytes && html`
+      <button onClick=${() => download(name, current.bytes)}>Download</button>
+      <button onClick=${() => setDeleting(current)}>Delete</button>`}`;
+  return html`
+    <${Card} title="Key" actions=${actions}>
+      <h3 class="key">${showKey(name)}</h3>
+      ${current?.bytes && html`<${Facts} ...${current} />`}
+      <${Failure} error=${error} />
+      ${editing ? html`<${Editor} name=${name} ...${editing} onDone=${done} />` : html`
+        <${Loaded} result=${result}>${() => current.bytes ? html`<${Value} bytes=${current.bytes} />`
+          : html`<${Empty}>${current.revision ? `This key was deleted at revision ${current.revision}.` : 'This key does not exist.'}<//>`}<//>`}
+    <//>
+    ${current?.revision > 0 && html`<${History} ...${result.data} wanted=${wanted} onMore=${() => setWanted(wanted + PAGE)} onRestore=${!editing && edit} />`}`;
+}
+
+const Facts = ({ bytes, version, revision, created, lease }) => html`
+  <dl class="facts">
+    <div><dt>Value</dt><dd>${size(bytes.length)}${asText(bytes) === null && ', binary'}</dd></div>
+    <div><dt>Version</dt><dd>${version}</dd></div>
+    <div><dt>Modified</dt><dd>revision ${revision}</dd></div>
+    <div><dt>Created</dt><dd>revision ${created}</dd></div>
+    ${lease && html`<div><dt>Lease</dt><dd><a href=${link('locks', { lease })}>${lease}</a></dd></div>`}
+  </dl>`;
+
+function History({ versions, isCompacted, wanted, onMore, onRestore }) {
+  const [showsDiffs, setShowsDiffs] = useState(true);
+  return html`
+    <${Card} title="History" note="Newest first" actions=${html`<button aria-pressed=${showsDiffs} onClick=${() => setShowsDiffs(!showsDiffs)}>Diffs</button>`}>
+      <ol class="history">
+        ${versions.slice(0, wanted).map(({ bytes, revision, version }, i) => revision > 0 && html`
+          <li key=${revision}>
+            <header>
+              <b>Revision ${revision}</b>
+              <${Badge} tone=${!bytes ? 'bad' : version === 1 ? 'good' : ''}>${!bytes ? 'deleted' : version === 1 ? 'created' : `version ${version}`}<//>
+              ${bytes && i > 0 && onRestore && html`<button class="plain" onClick=${() => onRestore(bytes)}>Restore…</button>`}
+            </header>
+            ${bytes && (showsDiffs && versions[i + 1]?.bytes ? html`<${Diff} before=${versions[i + 1].bytes} after=${bytes} />`
+              : i > 0 ? html`<${Value} bytes=${bytes} />` : html`<p class="muted">The current value.</p>`)}
+          </li>`)}
+      </ol>
+      ${versions[wanted]?.revision > 0 ? html`<button onClick=${onMore}>Older versions</button>`
+        : isCompacted && versions.at(-1).version !== 1 && html`<p class="muted">Older versions have been compacted.</p>`}
+    <//>`;
+}

@@ -1,0 +1,140 @@
+// The key browser. It shows one page of one level at a time, so its speed does not depend on the number of keys.
+import { html, useEffect, useRef, useState } from '../lib/preact.js';
+import { read, watch } from '../lib/api.js';
+import { parseKey, showKey, toBase64Url } from '../lib/bytes.js';
+import { count, number, size, time } from '../lib/format.js';
+import { link, repeat, usePoll, useTask } from '../lib/hooks.js';
+import { Badge, Card, Empty, Failure, Loaded, Table } from './components.js';
+import { Key } from './key.js';
+import { keyLink } from './usage.js';
+import { Editor } from './value.js';
+
+const PAGE = 50;
+const TYPING_PAUSE_MS = 150;
+const MAX_CHANGES = 100;
+
+/** Nobody can read faster changes, and the node would have to send them all. */
+const MAX_CHANGES_PER_SECOND = 2000;
+
+export function Keys({ parameters: { prefix = '', key, create } }) {
+  const [changes, setChanges] = useState(0);
+  const [isWatching, setIsWatching] = useState(false);
+  const created = name => {
+    setChanges(changes + 1);
+    location.assign(name ? keyLink(name) : link('keys', { prefix }));
+  };
+  const actions = html`
+    <button aria-pressed=${isWatching} onClick=${() => setIsWatching(!isWatching)}>Watch</button>
+    <a class="button" href=${link('keys', { prefix, create: 1 })}>New key</a>`;
+  return html`
+    <div class="grid browser ${key || create ? 'has-detail' : ''}">
+      <${Card} title="Keys" actions=${actions}>
+        <${Search} prefix=${prefix} />
+        <${Level} key=${prefix} prefix=${parseKey(prefix)} selected=${key} changes=${changes} />
+      <//>
+      <div class="stack">
+        ${isWatching && html`<${Changes} key="watch ${prefix}" prefix=${parseKey(prefix)} />`}
+        ${create ? html`<${Card} title="New key"><${Editor} nameHint=${prefix} base=${{}} bytes=${new Uint8Array()} onDone=${created} /><//>`
+          : key ? html`<${Key} key=${key} name=${parseKey(key)} onChange=${() => setChanges(changes + 1)} />`
+          : !isWatching && html`<div class="card"><${Empty}>Select a key to see its value and history. For a deleted key, type it and press Enter.<//></div>`}
+      </div>
+    </div>`;
+}
+
+function Search({ prefix }) {
+  const [input, timer] = [useRef(), useRef()];
+  useEffect(() => {
+    if (document.activeElement !== input.current || !timer.current) input.current.value = prefix;
+  }, [prefix]);
+  useTask(signal => {
+    signal.onabort = () => clearTimeout(timer.current);
+    addEventListener('keydown', event => {
+      if (event.key !== '/' || event.target.matches('input, textarea')) return;
+      event.preventDefault();
+      input.current.focus();
+    }, { signal });
+  }, []);
+  const navigate = (delayMs, opensKey) => {
+    clearTimeout(timer.current);
+    timer.current = setTimeout(() => {
+      timer.current = null;
+      location.replace(link('keys', { prefix: input.current.value, key: opensKey && input.current.value }));
+    }, delayMs);
+  };
+  const submit = event => {
+    event.preventDefault();
+    navigate(0, true);
+  };
+  return html`
+    <form role="search" onSubmit=${submit}>
+      <input ref=${input} class="key" type="search" aria-label="Prefix" placeholder="Prefix or key (press /)" spellcheck=${false} autocapitalize="off"
+        onInput=${() => navigate(TYPING_PAUSE_MS)} />
+    </form>`;
+}
+
+function Level({ prefix, selected, changes }) {
+  const [cursors, setCursors] = useState([]);
+  const result = usePoll(() => read('v1/prefixes', { prefix64: toBase64Url(prefix), limit: PAGE, cursor: cursors.at(-1) }), 3000, [cursors, changes]);
+  const folder = prefix.slice(0, prefix.lastIndexOf('/') + 1);
+  const parts = folder.match(/[^/]*\//g) ?? [];
+  const entry = ({ key: base64, isPrefix, keys, bytes }) => {
+    const key = atob(base64);
+    return html`
+      <li key=${base64}>
+        <a href=${isPrefix ? keyLink(key, true) : link('keys', { prefix: showKey(prefix), key: showKey(key) })}
+          aria-current=${!isPrefix && showKey(key) === selected}>
+          <svg viewBox="0 0 16 16" class=${isPrefix ? 'folder' : ''} aria-hidden="true">
+            <path d=${isPrefix ? 'M1.5 3h4.5l1.5 2h7v8h-13z' : 'M3.5 1.5h6l3 3v10h-9zM9.5 1.5v3h3'} />
+          </svg>
+          <span class="key">${showKey(key.slice(folder.length) || key)}</span><span class="muted">${isPrefix ? count(keys, 'key') : size(bytes)}</span>
+        </a>
+      </li>`;
+  };
+  return html`
+    <nav class="crumbs" aria-label="Prefix levels">
+      <a href=${link('keys')}>All keys</a>
+      ${parts.map((part, i) => html`<a class="key" href=${keyLink(parts.slice(0, i + 1).join(''), true)}>${showKey(part)}</a>`)}
+      <span class="muted">${result.data && count(result.data.keys, 'key')}</span>
+    </nav>
+    ${result.error?.status === 403 ? html`<${Empty}>You may not read all of these keys. Type a prefix that your role allows.<//>` : html`
+      <${Loaded} result=${result}>${({ entries, cursor }) => html`
+        ${entries.length > 0 ? html`<ul class="entries">${entries.map(entry)}</ul>` : html`<${Empty}>There are no such keys.<//>`}
+        ${(cursor || cursors.length > 0) && html`
+          <div class="actions">
+            <button disabled=${cursors.length === 0} onClick=${() => setCursors(cursors.slice(0, -1))}>Previous</button>
+            <button disabled=${!cursor || cursor === cursors.at(-1)} onClick=${() => setCursors([...cursors, cursor])}>Next</button>
+            <span class="muted">Page ${cursors.length + 1}</span>
+          </div>`}`}
+      <//>`}`;
+}
+
+function Changes({ prefix }) {
+  const [state, setState] = useState({ changes: [], total: 0 });
+  useTask(signal => {
+    const flooded = new AbortController();
+    const next = { changes: [], total: 0, isLive: false, error: null };
+    let [second, inSecond] = [0, 0];
+    watch({ prefix64: toBase64Url(prefix) }, AbortSignal.any([signal, flooded.signal]), events => {
+      const at = Date.now();
+      [second, inSecond] = at - second < 1000 ? [second, inSecond + events.length] : [at, events.length];
+      const changes = [...events.slice(-MAX_CHANGES).reverse().map(event => ({ ...event, at })), ...next.changes].slice(0, MAX_CHANGES);
+      Object.assign(next, { changes, total: next.total + events.length, isLive: true, error: null });
+      if (inSecond > MAX_CHANGES_PER_SECOND) {
+        flooded.abort();
+        next.error = new Error(`The watch stopped at more than ${number(MAX_CHANGES_PER_SECOND)} changes per second. Watch a longer prefix.`);
+      }
+    }, error => next.error = error);
+    repeat(() => setState({ ...next }), 250, signal);
+  }, []);
+  return html`
+    <${Card} title="Live changes" note=${state.isLive && `${count(state.total, 'change')} since the watch began`}>
+      <${Failure} error=${state.error} />
+      <${Table} columns=${['Time', 'Change', 'Key', '#Revision']} empty=${state.isLive ? 'Waiting for changes…' : 'Connecting…'}
+        rows=${state.changes.map(({ at, type, item }) => [
+          time(at),
+          html`<${Badge} tone=${type === 'put' ? 'good' : 'bad'}>${type}<//>`,
+          html`<a class="key" href=${link('keys', { prefix: showKey(prefix), key: showKey(atob(item.key)) })}>${showKey(atob(item.key))}</a>`,
+          item.modRevision,
+        ])} />
+    <//>`;
+}

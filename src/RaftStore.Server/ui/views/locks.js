@@ -1,0 +1,64 @@
+import { html, useState } from '../lib/preact.js';
+import { read } from '../lib/api.js';
+import { showKey } from '../lib/bytes.js';
+import { apiDuration, number } from '../lib/format.js';
+import { link, usePoll } from '../lib/hooks.js';
+import { Badge, Card, Loaded, Table } from './components.js';
+import { keyLink } from './usage.js';
+
+const LIMIT = 100;
+
+const LeaseLink = ({ lease }) => html`<a class="key" href=${link('locks', { lease })}>${lease}</a>`;
+const ownerOf = claim => claim.owner || `unnamed (lease ${claim.lease})`;
+
+export const Locks = ({ parameters: { lease } }) => html`
+  <${HeldLocks} />
+  <div class="grid ${lease ? 'two' : ''}"><${Leases} />${lease && html`<${Lease} key=${lease} id=${lease} />`}</div>`;
+
+function HeldLocks() {
+  const [prefix, setPrefix] = useState('');
+  const result = usePoll(() => read('v1/locks', { prefix, limit: LIMIT }), 2000, [prefix]);
+  const filter = html`<input type="search" aria-label="Lock prefix" placeholder="Name begins with" onInput=${event => setPrefix(event.target.value)} />`;
+  return html`
+    <${Card} title="Locks" note=${result.data?.more && 'There may be more locks than these'} actions=${filter}>
+      <${Loaded} result=${result}>${({ locks }) => html`
+        <${Table} columns=${['Name', 'Holder', 'Waiters, in order', '#Token', '#Lease', '#Expires in']} empty="Nobody holds a lock."
+          rows=${locks.map(({ name, api, token, holder, waiting, waiters }) => [
+            html`<span class="key">${name}</span> ${api === 'etcd' && html`<${Badge}>etcd<//>`}`,
+            html`<b class="wrap">${ownerOf(holder)}</b>`,
+            html`<span class="wrap">${waiters.map(ownerOf).join(', ') || '–'}
+              ${waiting > waiters.length && ` and ${number(waiting - waiters.length)} more`}</span>`,
+            token,
+            html`<${LeaseLink} lease=${holder.lease} />`,
+            apiDuration(holder.remaining),
+          ])} />`}
+      <//>
+    <//>`;
+}
+
+function Leases() {
+  const result = usePoll(() => read('v1/leases', { limit: LIMIT }), 2000);
+  const open = event => {
+    event.preventDefault();
+    location.assign(link('locks', { lease: event.target.elements.lease.value.trim() }));
+  };
+  const finder = html`<form onSubmit=${open}><input name="lease" type="search" aria-label="Lease id" placeholder="Open a lease by id" /></form>`;
+  return html`
+    <${Card} title="Leases" note=${result.data?.more && `The first ${LIMIT}`} actions=${finder}>
+      <${Loaded} result=${result}>${({ leases }) => html`
+        <${Table} columns=${['Id', '#Time to live', '#Expires in']} empty="There are no leases."
+          rows=${leases.map(({ id, ttl, remaining }) => [html`<${LeaseLink} lease=${id} />`, apiDuration(ttl), apiDuration(remaining)])} />`}
+      <//>
+    <//>`;
+}
+
+function Lease({ id }) {
+  const result = usePoll(() => read(`v1/leases/${encodeURIComponent(id)}`, { keys: true, limit: LIMIT }), 5000);
+  return html`
+    <${Card} title="Lease ${id}" note=${result.data && `Expires in ${apiDuration(result.data.remaining)}`}>
+      <${Loaded} result=${result}>${({ keys, more }) => html`
+        <${Table} columns=${[more ? `The first ${LIMIT} keys` : 'Keys']} empty="This lease has no keys."
+          rows=${keys.map(atob).map(key => [html`<a class="key" href=${keyLink(key)}>${showKey(key)}</a>`])} />`}
+      <//>
+    <//>`;
+}

@@ -1,0 +1,80 @@
+// The cluster as a picture. Where fault injection is enabled, members can be selected and cut off.
+import { html, useState } from '../lib/preact.js';
+import { count } from '../lib/format.js';
+import { useAction } from '../lib/hooks.js';
+import { colorOf } from '../lib/model.js';
+import { Card, Failure } from './components.js';
+
+const WIDTH = 560;
+
+export function Topology({ model: { members, links }, monitor }) {
+  const [selectedIds, setSelectedIds] = useState([]);
+  const [run, { busy, error }] = useAction();
+  const injectable = members.filter(member => member.faults);
+  const faulty = injectable.filter(({ faults }) => faults.to.length + faults.from.length > 0 || faults.stallLogMs > 0 || faults.tickFactor !== 1);
+  const selected = injectable.filter(member => selectedIds.includes(member.id));
+  const others = members.filter(member => !selected.includes(member)).map(member => member.name);
+  const toggle = id => setSelectedIds(ids => ids.includes(id) ? ids.filter(other => other !== id) : [...ids, id]);
+  const partition = () => run(async () => {
+    await Promise.all(selected.map(member => monitor.setFaults(member.id, { to: others, from: others, drop: true })));
+    setSelectedIds([]);
+  });
+  const heal = () => run(() => Promise.all(faulty.map(member => monitor.setFaults(member.id))));
+
+  const height = members.length > 5 ? 420 : members.length > 3 ? 360 : 270;
+  const places = layOut(members, height);
+  const actions = injectable.length > 0 && members.length > 1 && html`
+    <button class="danger" disabled=${busy || selected.length === 0 || others.length === 0} onClick=${partition}>
+      Cut off ${selected.map(member => member.name).join(', ')}
+    </button>
+    <button disabled=${busy || faulty.length === 0} onClick=${heal}>Heal</button>`;
+  return html`
+    <${Card} title="Topology" note=${actions && 'Select members to partition them'} actions=${actions}>
+      <${Failure} error=${error} />
+      <svg class="topology" viewBox="0 0 ${WIDTH} ${height}" role="group" aria-label="Members and links">
+        ${links.map(link => html`<${Link} ...${link} from=${places.get(link.a)} to=${places.get(link.b)} />`)}
+        ${members.map(member => html`
+          <${Node} key=${member.id} member=${member} place=${places.get(member)} isSelected=${selected.includes(member)}
+            onToggle=${actions && member.faults && (() => toggle(member.id))} />`)}
+      </svg>
+      <p class="legend">${['replicating', 'connected', 'delayed', 'cut', 'unknown'].map(state => html`<span class="link ${state}">${state}</span>`)}</p>
+    <//>`;
+}
+
+/** Places the members on a circle, stretched to fill the picture. Places depend only on the order of ids, so an election moves nothing. */
+function layOut(members, height) {
+  const angles = members.map((_, i) => 2 * Math.PI * i / members.length + (members.length === 2 ? -Math.PI / 2 : 0));
+  const stretch = (values, length, margin) => {
+    const [min, max] = [Math.min(...values), Math.max(...values)];
+    return values.map(value => max - min < 1e-6 ? length / 2 : margin + (length - 2 * margin) * (value - min) / (max - min));
+  };
+  const [xs, ys] = [stretch(angles.map(Math.sin), WIDTH, 90), stretch(angles.map(angle => -Math.cos(angle)), height, 44)];
+  return new Map(members.map((member, i) => [member, { x: xs[i], y: ys[i] }]));
+}
+
+const Link = ({ a, b, state, from, to }) => html`
+  <g class="link ${state}" role="img" aria-label="${a.name} to ${b.name}: ${state}">
+    <line x1=${from.x} y1=${from.y} x2=${to.x} y2=${to.y} />
+    ${state === 'cut' && html`<g transform="translate(${(from.x + to.x) / 2} ${(from.y + to.y) / 2})"><circle r="10" /><path d="M-4-4l8 8m0-8l-8 8" /></g>`}
+  </g>`;
+
+function Node({ member: { id, name, role, health, tone, lag }, place, isSelected, onToggle }) {
+  const state = health === 'healthy' || !lag ? health : `${count(lag, 'entry', 'entries')} behind`;
+  const onKeyDown = event => {
+    if (event.key !== ' ' && event.key !== 'Enter') return;
+    event.preventDefault();
+    onToggle();
+  };
+  const behaviour = onToggle ? { role: 'button', tabindex: 0, 'aria-pressed': isSelected, onClick: onToggle, onKeyDown } : { role: 'img' };
+  return html`
+    <g class="node ${tone} ${role === 'leader' ? 'leader' : ''}" transform="translate(${place.x - 80} ${place.y - 35})"
+      aria-label="${name}, ${role}, ${health}" ...${behaviour}>
+      <title>${name}</title>
+      <rect width="160" height="70" rx="12" />
+      <circle cx="18" cy="19" r="5" fill=${colorOf(id)} />
+      <text class="name" x="30" y="24">${name.length > 13 ? `${name.slice(0, 6)}…${name.slice(-6)}` : name}</text>
+      <text class="role" x="13" y="42">${role}</text>
+      <text class="state" x="13" y="59">${state}</text>
+      ${role === 'leader' && html`<path class="crown" d="M130 25l-2-11 6 4 4-7 4 7 6-4-2 11z" />`}
+    </g>`;
+}

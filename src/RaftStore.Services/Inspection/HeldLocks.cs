@@ -1,0 +1,73 @@
+using System.Text;
+using RaftStore.Kv;
+using RaftStore.Kv.Mvcc;
+
+namespace RaftStore.Services.Inspection;
+
+/// <summary>A lock that is held.</summary>
+/// <param name="Claims">The holder, followed by the first waiters.</param>
+/// <param name="Waiting">The number of all waiters.</param>
+internal sealed record HeldLock(string Name, bool IsEtcd, IReadOnlyList<LockClaim> Claims, long Waiting);
+
+/// <summary>Lists the locks of both APIs that a reader may see.</summary>
+internal static class HeldLocks
+{
+    /// <summary>The holder and ten waiters.</summary>
+    private const int MaxClaims = 11;
+
+    /// <summary>A request examines at most this many locks, and this many leases and leased keys. That takes a few milliseconds.</summary>
+    private const int MaxExamined = 50_000;
+
+    /// <summary>Finding the holder of an etcd lock reads its whole queue. A prefix with more keys than this is not treated as a lock.</summary>
+    private const int MaxEtcdQueue = 1000;
+
+    /// <summary>The first locks whose names begin with a prefix.</summary>
+    /// <param name="more">True if there may be other locks.</param>
+    public static List<HeldLock> List(KvReader reader, byte[] prefix, int limit, out bool more)
+    {
+        KvView view = reader.View;
+        LocksView table = view.Table<LocksView>();
+        bool mayReadAll = view.MayRead(KeyRange.Prefix(prefix));
+        bool IsShown(byte[] name, KeyRange keys) => name.AsSpan().StartsWith(prefix) && (mayReadAll || view.MayRead(keys));
+
+        IEnumerable<HeldLock> own = table.Names.Take(MaxExamined)
+            .Where(name => Encoding.UTF8.GetBytes(name) is var key && IsShown(key, KeyRange.Only(key)))
+            .Select(name => new HeldLock(name, IsEtcd: false, [.. table.All(name).Take(MaxClaims)], table.CountWaiting(name)));
+        IEnumerable<HeldLock> etcd = FindEtcdQueues(view, out bool isCut).Select(Encoding.Latin1.GetBytes)
+            .Where(queue => IsShown(queue, KeyRange.Prefix(queue))).Select(queue => ReadEtcdLock(reader, queue)).OfType<HeldLock>();
+        HeldLock[] found = [.. own.Take(limit + 1), .. etcd.Take(limit + 1)];
+        more = found.Length > limit || isCut || table.Names.Skip(MaxExamined).Any();
+        return [.. found.OrderBy(held => held.Name, StringComparer.Ordinal).Take(limit)];
+    }
+
+    /// <summary>etcd's locks and elections are keys of the form <c>NAME/LEASE</c>, with the id of the key's own lease in hexadecimal.</summary>
+    /// <returns>Each <c>NAME/</c>, with one character per byte.</returns>
+    private static SortedSet<string> FindEtcdQueues(KvView view, out bool isCut)
+    {
+        SortedSet<string> queues = new(StringComparer.Ordinal);
+        int left = MaxExamined;
+        foreach (KvLease lease in view.Table<LeasesView>().All.TakeWhile(_ => left-- > 0).Where(lease => !lease.IsSingleKey))
+        {
+            byte[] suffix = Encoding.ASCII.GetBytes(FormattableString.Invariant($"/{(lease.Id < 0 ? "-" : "")}{Int128.Abs(lease.Id):x}"));
+            queues.UnionWith(lease.Keys.TakeWhile(_ => left-- > 0).Where(key => key.Length <= LockClaim.MaxTextBytes && key.AsSpan().EndsWith(suffix))
+                .Select(key => Encoding.Latin1.GetString(key, 0, key.Length - suffix.Length + 1)));
+        }
+
+        isCut = left < 0;
+        return queues;
+    }
+
+    /// <summary>The oldest key of the queue holds the lock.</summary>
+    private static HeldLock? ReadEtcdLock(KvReader reader, byte[] queue)
+    {
+        RangeCursor keys = reader.Read(new RangeQuery(KeyRange.Prefix(queue)) { Order = ItemOrder.CreateRevision, KeysOnly = true, Limit = MaxClaims });
+        string name = Encoding.UTF8.GetString(queue.AsSpan(..^1));
+        return keys.Count() is <= MaxEtcdQueue and long count ? new HeldLock(name, IsEtcd: true, [.. keys.Items().Select(ClaimOf)], count - 1) : null;
+
+        LockClaim ClaimOf(KvItem key)
+        {
+            reader.TryGet(key.Key.Span, reader.View.Revision, LockClaim.MaxTextBytes, out KvItem item, out _);
+            return new LockClaim(name, Encoding.UTF8.GetString(item.Value.Span), item.Lease, Ticket: 0, item.CreateRevision);
+        }
+    }
+}

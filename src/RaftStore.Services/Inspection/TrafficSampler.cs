@@ -1,0 +1,144 @@
+using System.Net;
+using System.Text;
+using RaftStore.Kv;
+using RaftStore.Services.Auth;
+
+namespace RaftStore.Services.Inspection;
+
+/// <summary>A key, or a prefix that covers a range or a long key.</summary>
+/// <param name="Latin1">The bytes, one per character, so that equal keys are equal records.</param>
+internal readonly record struct SampledKey(string Latin1, bool IsPrefix)
+{
+    /// <summary>Longer keys are counted by their first bytes.</summary>
+    private const int MaxBytes = 256;
+
+    public byte[] ToBytes() => Encoding.Latin1.GetBytes(Latin1);
+
+    public KeyRange ToRange() => IsPrefix ? KeyRange.Prefix(ToBytes()) : KeyRange.Only(ToBytes());
+
+    public static SampledKey Of(KeyRange range)
+    {
+        ReadOnlySpan<byte> start = range.Start.Span;
+        ReadOnlySpan<byte> end = range.End.GetValueOrDefault().Span;
+        bool isKey = end is [.. var head, 0] && head.SequenceEqual(start);
+        int length = isKey || KeyRange.Prefix(range.Start).Contains(range) ? start.Length : start.CommonPrefixLength(end);
+        return new SampledKey(Encoding.Latin1.GetString(start[..Math.Min(length, MaxBytes)]), !isKey || length > MaxBytes);
+    }
+}
+
+/// <summary>An account at an address.</summary>
+internal readonly record struct SampledClient(string? Name, IPAddress? Address);
+
+/// <summary>Estimated accesses to keys, most frequent first.</summary>
+/// <param name="DurationMs">The time that the counts cover.</param>
+internal sealed record Traffic(
+    long DurationMs, IReadOnlyList<(SampledKey Item, long Reads, long Writes)> Keys, IReadOnlyList<(SampledClient Item, long Reads, long Writes)> Clients);
+
+/// <summary>Estimates this node's hottest keys and busiest clients. It samples requests only while somebody calls <see cref="Read"/>. At all other times, it
+/// costs a request one null check, and holds no memory. Thread-safe.</summary>
+internal sealed class TrafficSampler(TimeProvider? time = null)
+{
+    /// <summary>Counts start again after this time, so that they show the current load.</summary>
+    internal static readonly TimeSpan WindowLength = TimeSpan.FromSeconds(5);
+
+    /// <summary>Sampling ends this long after the last <see cref="Read"/>.</summary>
+    internal static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(15);
+
+    /// <summary>At a higher rate, only a random share of the requests is sampled. That is still 100 samples per window for a key with 1% of the load.</summary>
+    internal const int MaxSamplesPerSecond = 2000;
+
+    /// <summary>The number of counters for keys, and for clients. Anything with more than 0.4% of the accesses is found.</summary>
+    internal const int Counters = 256;
+
+    private readonly TimeProvider _time = time ?? TimeProvider.System;
+    private readonly Lock _gate = new();
+    private volatile Window? _current;
+    private Traffic? _previous;
+    private long _lastRead;
+
+    /// <summary>Decides whether to sample a request.</summary>
+    /// <returns>An observer for the request's permission checks (<see cref="AccountPermissions.WithObserver"/>); null if the request is not sampled.</returns>
+    public Action<KeyRange, KeyAccess>? Sample(in Caller caller) =>
+        _current is { } window && Random.Shared.Next(window.Stride) == 0 && caller.Account != AuthAccount.ClusterNumber
+            ? Observe(window, new SampledClient(caller.Name, caller.From)) : null;
+
+    /// <summary>Returns the last complete window, or the first window so far. Starts sampling, or keeps it going.</summary>
+    public Traffic Read()
+    {
+        lock (_gate)
+        {
+            long now = _time.GetTimestamp();
+            if (_current is not { } window || _time.GetElapsedTime(_lastRead, now) > IdleTimeout)
+            {
+                (_current, _previous) = (window = new Window(now, stride: 1), null);
+            }
+
+            _lastRead = now;
+            TimeSpan age = _time.GetElapsedTime(window.Started, now);
+            if (age >= WindowLength)
+            {
+                _previous = window.Summarize(age);
+                _current = new Window(now, 1 + (int)(window.Requests * window.Stride / age.TotalSeconds / MaxSamplesPerSecond));
+            }
+
+            return _previous ?? window.Summarize(age);
+        }
+    }
+
+    private Action<KeyRange, KeyAccess>? Observe(Window window, SampledClient client)
+    {
+        lock (_gate)
+        {
+            if (_time.GetElapsedTime(_lastRead) > IdleTimeout)
+            {
+                (_current, _previous) = (null, null);
+                return null;
+            }
+
+            window.Requests++;
+        }
+
+        (SampledKey, bool)? last = null;
+        return (range, access) =>
+        {
+            // One read may check the same key twice.
+            (SampledKey Key, bool IsWrite) next = (SampledKey.Of(range), access == KeyAccess.Write);
+            lock (_gate)
+            {
+                if (last != next)
+                {
+                    last = next;
+                    window.Keys.Add(next);
+                    window.Clients.Add((client, next.IsWrite));
+                }
+            }
+        };
+    }
+
+    /// <param name="stride">One in this many requests is sampled.</param>
+    private sealed class Window(long started, int stride)
+    {
+        public long Started => started;
+
+        public int Stride => stride;
+
+        /// <summary>The number of sampled requests.</summary>
+        public long Requests { get; set; }
+
+        public HeavyHitters<(SampledKey, bool)> Keys { get; } = new(Counters);
+
+        public HeavyHitters<(SampledClient, bool)> Clients { get; } = new(Counters);
+
+        public Traffic Summarize(TimeSpan age) => new((long)age.TotalMilliseconds, Rank(Keys), Rank(Clients));
+
+        /// <summary>Scales the samples up. A single sample among many requests is chance, so it is left out.</summary>
+        private (T, long, long)[] Rank<T>(HeavyHitters<(T Item, bool IsWrite)> hitters)
+            where T : notnull =>
+        [
+            .. hitters.Counts.Where(pair => stride == 1 || pair.Value > 1).GroupBy(pair => pair.Key.Item)
+                .OrderByDescending(group => group.Sum(pair => pair.Value))
+                .Select(group => (group.Key, stride * group.Sum(pair => pair.Key.IsWrite ? 0 : pair.Value),
+                    stride * group.Sum(pair => pair.Key.IsWrite ? pair.Value : 0))),
+        ];
+    }
+}

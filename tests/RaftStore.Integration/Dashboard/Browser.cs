@@ -1,0 +1,84 @@
+using System.Collections.Concurrent;
+using System.Text.RegularExpressions;
+using Deque.AxeCore.Commons;
+using Deque.AxeCore.Playwright;
+using Microsoft.Playwright;
+
+namespace RaftStore.Integration.Dashboard;
+
+/// <summary>One tab of Chromium. It fails the test if the page throws, violates its content security policy, or sends a request to another server.</summary>
+internal sealed class Browser(IPlaywright playwright, IBrowser chromium, IPage page) : IAsyncDisposable
+{
+    private readonly ConcurrentQueue<string> _errors = new();
+
+    public IPage Page => page;
+
+    /// <summary>Starts the <c>chromium</c> on the <c>PATH</c>, and opens a node's dashboard.</summary>
+    public static async Task<Browser> OpenAsync(TestNode node)
+    {
+        Requires.Programs("chromium");
+        IPlaywright playwright = await Playwright.CreateAsync();
+        IBrowser chromium = await playwright.Chromium.LaunchAsync(new()
+        {
+            ExecutablePath = Environment.GetEnvironmentVariable("PATH")!.Split(':').Select(directory => Path.Combine(directory, "chromium")).First(File.Exists),
+        });
+        IBrowserContext context = await chromium.NewContextAsync(new() { ViewportSize = new() { Width = 1280, Height = 900 } });
+        context.SetDefaultTimeout((float)Eventually.Deadline.TotalMilliseconds / 2);
+        Assertions.SetDefaultExpectTimeout((float)Eventually.Deadline.TotalMilliseconds / 2);
+        Browser browser = new(playwright, chromium, await context.NewPageAsync());
+        browser.Page.PageError += (_, error) => browser._errors.Enqueue(error);
+        browser.Page.Request += (_, request) => browser.FailIf(!request.Url.Contains(node.ClientAddress, StringComparison.Ordinal), request.Url);
+        browser.Page.Console += (_, line) =>
+            browser.FailIf(line.Type == "error" && !line.Text.StartsWith("Failed to load resource", StringComparison.Ordinal), line.Text);
+        await browser.Page.GotoAsync(node.ClientAddress + "/ui");
+        return browser;
+    }
+
+    /// <summary>A card or a tile, by its title.</summary>
+    public ILocator Card(string title) => page.GetByRole(AriaRole.Region, new() { Name = title, Exact = true });
+
+    /// <summary>A button whose name begins with this text.</summary>
+    public ILocator Button(string name) => page.GetByRole(AriaRole.Button, new() { NameRegex = new Regex("^" + name) });
+
+    public ILocator Field(string label) => page.GetByLabel(label, new() { Exact = true }).And(page.Locator("input, textarea"));
+
+    public Task FollowAsync(string link) => page.GetByRole(AriaRole.Link, new() { Name = link }).First.ClickAsync();
+
+    /// <summary>Checks the page with axe, and that it does not scroll sideways: in light, in dark and on a phone.</summary>
+    /// <param name="name">The name of the screenshots, which are saved if the variable <c>SCREENSHOTS</c> names a directory.</param>
+    public async Task CheckLooksAsync(string name)
+    {
+        foreach ((string look, ColorScheme colors, int width) in new[]
+            { ("dark", ColorScheme.Dark, 1280), ("narrow", ColorScheme.Light, 380), ("light", ColorScheme.Light, 1280) })
+        {
+            await page.EmulateMediaAsync(new() { ColorScheme = colors });
+            await page.SetViewportSizeAsync(width, 900);
+            AxeResult result = await page.RunAxe();
+            foreach (AxeResultItem violation in result.Violations)
+            {
+                _errors.Enqueue($"{name}, {look}: {violation.Help}: {violation.Nodes[0].Html}");
+            }
+
+            FailIf(await page.EvaluateAsync<int>("document.documentElement.scrollWidth") > width, $"{name}, {look}: the page scrolls sideways");
+            if (Environment.GetEnvironmentVariable("SCREENSHOTS") is { Length: > 0 } directory)
+            {
+                await page.ScreenshotAsync(new() { Path = Path.Combine(directory, $"{name}-{look}.png"), FullPage = true, Caret = ScreenshotCaret.Initial });
+            }
+        }
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await chromium.DisposeAsync();
+        playwright.Dispose();
+        Assert.True(_errors.IsEmpty, string.Join('\n', _errors.Distinct()));
+    }
+
+    private void FailIf(bool isWrong, string error)
+    {
+        if (isWrong)
+        {
+            _errors.Enqueue(error);
+        }
+    }
+}

@@ -1,0 +1,235 @@
+using System.Text.RegularExpressions;
+using Microsoft.Playwright;
+using static Microsoft.Playwright.Assertions;
+
+namespace RaftStore.Integration.Dashboard;
+
+/// <summary>Uses the dashboard of real nodes as a person would.</summary>
+public sealed class BrowserTests
+{
+    private const string Markup = "<img src=x onerror=alert(1)>";
+
+    [Fact]
+    public async Task NewUser_ThroughAFollower_FindsLeaderLagSizesHistoryAndLocks()
+    {
+        using TestCluster cluster = await TestCluster.StartAsync(3);
+        TestNode leader = await cluster.LeaderAsync();
+        IReadOnlyList<TestNode> followers = await cluster.FollowersAsync();
+        await cluster.PutAsync(leader, "config/web", """{"replicas": 3, "image": "web:1"}""");
+        await cluster.PutAsync(leader, "config/web", """{"replicas": 5, "image": "web:1"}""");
+        await cluster.PutAsync(leader, "images/logo", new string('x', 500_000));
+        await SendAsync(leader, "POST /v1/locks/backup", """{"ttl":"10m","owner":"host-7"}""");
+        _ = followers[0].Http.SendJsonAsync(HttpMethod.Post, "/v1/locks/backup", """{"ttl":"10m","wait":"10m","owner":"host-8"}""");
+        await using Browser browser = await Browser.OpenAsync(followers[0]);
+
+        await browser.FollowAsync("Locks and leases");
+        await Expect(browser.Card("Locks").Locator("tbody tr")).ToContainTextAsync(new Regex("backup.*host-7.*host-8"));
+        await browser.Card("Locks").GetByRole(AriaRole.Link).ClickAsync();
+        await Expect(browser.Page.GetByText("This lease has no keys.")).ToBeVisibleAsync();
+        await browser.CheckLooksAsync("locks");
+
+        await browser.FollowAsync("Keys");
+        await browser.FollowAsync("config/");
+        await browser.FollowAsync("web");
+        await Expect(browser.Card("History").Locator("del")).ToHaveTextAsync("3");
+        await Expect(browser.Card("History").Locator("ins")).ToHaveTextAsync("5");
+        await browser.CheckLooksAsync("keys");
+
+        // The load goes to another node than the one that serves the page.
+        await browser.FollowAsync("Load");
+        await cluster.HoldsAsync("the page shows the load", async () => (await leader.Http.PutAsync("hot", "1")).Status == 200
+            && (await browser.Card("Hottest keys").InnerTextAsync()).Contains("100% writes", StringComparison.Ordinal)
+            && Regex.IsMatch(await browser.Card("Request latency").InnerTextAsync(), $@"{leader.Name}\s*[\d.]+ m?s"));
+        await Expect(browser.Card("Hottest keys").GetByRole(AriaRole.Link).First).ToHaveTextAsync("hot");
+        await Expect(browser.Card("Busiest clients")).ToContainTextAsync("127.0.0.1");
+        await browser.CheckLooksAsync("load");
+
+        await browser.FollowAsync("Cluster");
+        leader = await cluster.LeaderAsync();
+        await Expect(browser.Card("Leader")).ToContainTextAsync(new Regex($@"{leader.Name}since \d\d:\d\d:\d\d \("));
+        await Expect(browser.Card("What fills the store").GetByRole(AriaRole.Listitem).First).ToContainTextAsync(new Regex("images/.*488 KiB"));
+        await Expect(browser.Card("Replication")).ToContainTextAsync("In sync");
+        await Expect(browser.Button("Heal")).ToHaveCountAsync(0);
+        followers[1].Kill();
+        await cluster.PutAsync(followers[0], "missed", "1");
+        await Expect(browser.Card("Replication")).ToContainTextAsync(new Regex($@"{followers[1].Name} is \d+ entr(y|ies) behind"));
+        await Expect(browser.Page.GetByLabel(new Regex(": cut$"))).ToHaveCountAsync(2);
+        await browser.CheckLooksAsync("cluster");
+    }
+
+    [Fact]
+    public async Task Partition_OfTheLeaderThatServesThePage_ShowsTheElectionAndHeals()
+    {
+        using TestCluster cluster = await TestCluster.StartAsync(3, "--enable-fault-injection");
+        TestNode old = await cluster.LeaderAsync();
+        await using Browser browser = await Browser.OpenAsync(old);
+
+        await browser.Button($"{old.Name}, leader").PressAsync("Enter");
+        await browser.Button($"Cut off {old.Name}").PressAsync("Enter");
+        TestNode next = await cluster.LeaderAsync(otherThan: old);
+
+        await Expect(browser.Card("Leader").Locator("strong")).ToHaveTextAsync(next.Name);
+        await Expect(browser.Card("Timeline")).ToContainTextAsync($"{next.Name} was elected");
+        await Expect(browser.Card("Timeline")).ToContainTextAsync($"{old.Name} stepped down: too few voters");
+        await Expect(browser.Card("Alarms")).ToContainTextAsync($"{old.Name} is cut off");
+        await Expect(browser.Page.GetByLabel(new Regex(": cut$"))).ToHaveCountAsync(2);
+        await browser.Button("Heal").ClickAsync();
+        await Expect(browser.Card("Voters")).ToContainTextAsync("3 of 3 healthy");
+
+        // This fault goes through the proxy.
+        await browser.Button($"{next.Name}, ").ClickAsync();
+        await browser.Button($"Cut off {next.Name}").ClickAsync();
+        await Expect(browser.Card("Alarms")).ToContainTextAsync($"{next.Name} is cut off");
+        await browser.Button("Heal").ClickAsync();
+        await Expect(browser.Card("Voters")).ToContainTextAsync("3 of 3 healthy");
+
+        await cluster.RemoveAsync(await cluster.JoinAsync("n4"));
+        await Expect(browser.Card("Timeline")).ToContainTextAsync(new Regex("n4 was removed.*n4 became a voter.*n4 joined as a learner"));
+    }
+
+    [Fact]
+    public async Task Editor_ConcurrentWrite_ShowsTheConflictAndLosesNothing()
+    {
+        using TestCluster cluster = await TestCluster.StartAsync(1);
+        TestNode node = cluster.Nodes[0];
+        await SendAsync(node, "PUT /v1/kv/motd?ttl=1h", "first");
+        await using Browser browser = await Browser.OpenAsync(node);
+        await browser.FollowAsync("Keys");
+        await browser.FollowAsync("motd");
+
+        await browser.Button("Edit").ClickAsync();
+        await browser.Field("Value").FillAsync("mine");
+        await SendAsync(node, "PUT /v1/kv/motd?ttl=1h", "theirs");
+        await Expect(browser.Card("History").Locator("ins")).ToHaveTextAsync("theirs");
+        await browser.Button("Save").ClickAsync();
+        await Expect(browser.Card("Key").Locator("del")).ToHaveTextAsync("theirs");
+        Assert.Equal("theirs", (await cluster.GetAsync(node, "motd")).Value);
+        await browser.CheckLooksAsync("conflict");
+
+        await browser.Button("Overwrite").ClickAsync();
+        await Expect(browser.Card("Key").Locator("pre")).ToHaveTextAsync("mine");
+        await Expect(browser.Card("Key")).ToContainTextAsync(new Regex("Version3.*Lease"));
+
+        await browser.Button("Delete").ClickAsync();
+        await browser.Button("Delete version 3").ClickAsync();
+        await Expect(browser.Card("Key")).ToContainTextAsync("was deleted at revision");
+        await browser.Button("Restore").Last.ClickAsync();
+        await browser.Button("Save").ClickAsync();
+        await Expect(browser.Card("Key").Locator("pre")).ToHaveTextAsync("first");
+        Assert.Equal("first", (await cluster.GetAsync(node, "motd")).Value);
+    }
+
+    [Fact]
+    public async Task Keys_MarkupBinaryAndMany_AreShownAsTextPageByPageAndLive()
+    {
+        using TestCluster cluster = await TestCluster.StartAsync(1);
+        TestNode node = cluster.Nodes[0];
+        await Task.WhenAll(Enumerable.Range(100, 120).Select(i => cluster.PutAsync(node, $"many/{i}", "1")));
+        await using Browser browser = await Browser.OpenAsync(node);
+        await browser.FollowAsync("Keys");
+        await browser.Button("Watch").ClickAsync();
+        await Expect(browser.Card("Live changes")).ToContainTextAsync("Waiting for changes");
+
+        await cluster.PutAsync(node, Markup, Markup);
+        await browser.Card("Live changes").GetByRole(AriaRole.Link, new() { Name = Markup }).ClickAsync();
+        await Expect(browser.Card("Key").Locator("pre")).ToHaveTextAsync(Markup);
+        await Expect(browser.Page.Locator("main img")).ToHaveCountAsync(0);
+
+        await browser.FollowAsync("New key");
+        await browser.Field("Key").FillAsync(@"bin/\x00\xff");
+        await browser.Button("Hex").ClickAsync();
+        await browser.Field("Value").FillAsync("00 ff 0d 0a 41");
+        await browser.Button("Save").ClickAsync();
+        await Expect(browser.Card("Key").Locator("h3")).ToHaveTextAsync(@"bin/\x00\xff");
+        await Expect(browser.Card("Key").Locator("pre")).ToHaveTextAsync("000000 00 ff 0d 0a 41 ....A");
+        IDownload download = await browser.Page.RunAndWaitForDownloadAsync(() => browser.Button("Download").ClickAsync());
+        Assert.Equal([0, 0xff, 0x0d, 0x0a, 0x41], await File.ReadAllBytesAsync(await download.PathAsync()));
+        Assert.Equal("AP8NCkE=", (await node.Http.JsonAsync("/v1/kv?prefix64=YmluLwD_"))!.Value.GetProperty("items")[0].GetProperty("value").GetString());
+
+        await browser.Page.Keyboard.PressAsync("/");
+        await Expect(browser.Field("Prefix")).ToBeFocusedAsync();
+        await browser.Field("Prefix").FillAsync("many/");
+        foreach (string first in new[] { "100", "150" })
+        {
+            await Expect(browser.Card("Keys").Locator("li .key").First).ToHaveTextAsync(first);
+            await browser.Button("Next").ClickAsync();
+        }
+
+        await Expect(browser.Card("Keys").GetByRole(AriaRole.Listitem)).ToHaveCountAsync(20);
+    }
+
+    [Fact]
+    public async Task Login_WithAndWithoutAQuorum_ShowsWhatTheUserMayRead()
+    {
+        using TestCluster cluster = await TestCluster.StartAsync(3, "--enable-fault-injection", "--request-timeout", "2s");
+        TestNode node = cluster.Nodes[0];
+        await cluster.PutAsync(node, "app/a", "visible");
+        await cluster.PutAsync(node, "secret/a", "hidden");
+        await SendAsync(node, "PUT /v1/auth/users/root", """{"password":"p","roles":["root"]}""");
+        await SendAsync(node, "PUT /v1/auth/roles/app", """{"permissions":[{"prefix":"app/","access":"read"}]}""");
+        await SendAsync(node, "PUT /v1/auth/users/ada", """{"password":"hérs","roles":["app"]}""");
+        await SendAsync(node, "POST /v1/auth/enable");
+        await using Browser browser = await Browser.OpenAsync(node);
+
+        await LogInAsync(browser, "ada", "wrong");
+        await Expect(browser.Page.GetByRole(AriaRole.Alert)).ToContainTextAsync("password");
+        await browser.CheckLooksAsync("login");
+        await LogInAsync(browser, "ada", "hérs");
+        await Expect(browser.Card("Requests")).ToContainTextAsync("permission 'metrics'");
+        await browser.Page.ReloadAsync();
+        await Expect(browser.Card("Voters")).ToContainTextAsync("3 of 3 healthy");
+        await Expect(browser.Button("Heal")).ToHaveCountAsync(0);
+        await browser.Button("Log out").ClickAsync();
+
+        cluster.Nodes[1].Kill();
+        cluster.Nodes[2].Kill();
+        await LogInAsync(browser, "ada", "hérs");
+        await Expect(browser.Card("Alarms")).ToContainTextAsync("No leader");
+        await Expect(browser.Card("Voters")).ToContainTextAsync("1 of 3 running");
+        Assert.Equal(0, await browser.Page.EvaluateAsync<int>("sessionStorage.length + localStorage.length"));
+        await browser.CheckLooksAsync("no-quorum");
+        await browser.FollowAsync("Keys");
+        await Expect(browser.Card("Keys")).ToContainTextAsync("Type a prefix that your role allows");
+        await browser.Field("Prefix").FillAsync("app/a");
+        await browser.Field("Prefix").PressAsync("Enter");
+        await Expect(browser.Card("Key").Locator("pre")).ToHaveTextAsync("visible");
+        await Expect(browser.Page.GetByText("This data may be stale.")).ToBeVisibleAsync();
+
+        node.Kill();
+        await Expect(browser.Page.GetByRole(AriaRole.Alert)).ToContainTextAsync("This page is out of date");
+    }
+
+    [Fact]
+    public async Task Backups_FailingTarget_AreListedAndRaiseAnAlarm()
+    {
+        using TestCluster cluster = await TestCluster.StartAsync(1);
+        await using Browser browser = await Browser.OpenAsync(cluster.Nodes[0]);
+        await browser.Page.RouteAsync("**/v1/backups", route => route.FulfillAsync(new()
+        {
+            Body = """
+                {"target":"s3://bucket/prod","intervalMs":3600000,"lastSuccess":"2026-01-02T03:04:05Z","lastError":"The bucket is full.","archivedRevision":41,
+                 "backups":[{"name":"first.snap","time":"2026-01-02T03:04:05Z","revision":40,"bytes":2048}]}
+                """,
+        }));
+
+        await browser.FollowAsync("Backups");
+
+        await Expect(browser.Card("Alarms")).ToContainTextAsync("Backups fail. The bucket is full.");
+        await Expect(browser.Card("Backups").Locator("tbody tr")).ToContainTextAsync(new Regex("first.snap.*40.*2 KiB"));
+        await Expect(browser.Card("Schedule")).ToContainTextAsync("Every 1 h");
+        await browser.CheckLooksAsync("backups");
+    }
+
+    private static async Task LogInAsync(Browser browser, string user, string password)
+    {
+        await browser.Field("User").FillAsync(user);
+        await browser.Field("Password or token").FillAsync(password);
+        await browser.Page.Keyboard.PressAsync("Enter");
+    }
+
+    private static async Task SendAsync(TestNode node, string line, string? json = null)
+    {
+        (int status, string body) = await node.Http.SendJsonAsync(new HttpMethod(line.Split(' ')[0]), line.Split(' ')[1], json);
+        Assert.True(status == 200, $"{line}: {status} {body}");
+    }
+}

@@ -1,0 +1,105 @@
+using System.Net;
+using System.Net.Http.Json;
+using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
+using RaftStore.Cluster.Settings;
+using RaftStore.Server.Tests.Security;
+using RaftStore.Server.Tests.Support;
+using RaftStore.Services.Errors;
+
+namespace RaftStore.Server.Tests.Api;
+
+/// <summary>The dashboard's files and its proxy. The suite Dashboard of <c>scripts/integration.sh</c> tests the pages in a browser.</summary>
+[Collection(OneNodeCollection.Name)]
+public sealed partial class DashboardTests(OneNode node)
+{
+    [Fact]
+    public async Task Files_ReachedFromThePage_AreAllServedByThisNodeUnderThePolicy()
+    {
+        const string Sources = "src/RaftStore.Server";
+        List<Uri> found = [new Uri(node.BaseAddress, "/ui/")];
+        for (int i = 0; i < found.Count; i++)
+        {
+            Uri file = found[i];
+            Assert.Equal(node.BaseAddress.Authority, file.Authority);
+            using HttpResponseMessage response = await node.Client.GetAsync(file);
+            string text = await response.Content.ReadAsStringAsync();
+            string policy = Assert.Single(response.Headers.GetValues("Content-Security-Policy"));
+
+            Assert.Equal(Repository.Read(Sources + file.AbsolutePath + (i == 0 ? "index.html" : "")), text);
+            Assert.StartsWith("default-src 'none'; script-src 'self';", policy, StringComparison.Ordinal);
+            Assert.DoesNotContain("unsafe", policy, StringComparison.Ordinal);
+            Assert.Equal(Path.GetExtension(file.AbsolutePath) == ".js", response.Content.Headers.ContentType!.MediaType == "text/javascript");
+            found.AddRange([.. Reference().Matches(text).Select(match => new Uri(file, match.Groups["path"].Value)).Except(found)]);
+        }
+
+        Assert.Empty(Repository.Files(".js", ".css").Where(path => path.StartsWith(Sources + "/ui/", StringComparison.Ordinal))
+            .Except(found.Select(file => Sources + file.AbsolutePath)));
+    }
+
+    [Fact]
+    public async Task File_CachedMissingOrWithoutSlash_GetsItsStatus()
+    {
+        using HttpResponseMessage first = await node.Client.GetAsync("/ui/app.js");
+        using HttpResponseMessage again = await node.SendAsync(HttpMethod.Get, "/ui/app.js", ("If-None-Match", first.Headers.ETag!.Tag));
+        using HttpResponseMessage other = await node.SendAsync(HttpMethod.Get, "/ui/style.css", ("If-None-Match", first.Headers.ETag.Tag));
+        using HttpResponseMessage bare = await node.Client.GetAsync("/ui");
+
+        Assert.Equal((HttpStatusCode.NotModified, HttpStatusCode.OK), (again.StatusCode, other.StatusCode));
+        Assert.Equal((HttpStatusCode.Found, "ui/"), (bare.StatusCode, bare.Headers.Location!.OriginalString));
+        await ProblemAssert.IsAsync(ProblemType.NotFound, await node.Client.GetAsync("/ui/nosuch.js"));
+    }
+
+    [Theory]
+    [InlineData("GET", "/ui/proxy/1/v1/kv/a", "not-found")]
+    [InlineData("GET", "/ui/proxy/1/ui/proxy/1/v1/status", "not-found")]
+    [InlineData("GET", "/ui/proxy/1/", "not-found")]
+    [InlineData("DELETE", "/ui/proxy/1/v1/status", "not-found")]
+    [InlineData("GET", "/ui/proxy/example.org/v1/status", "member-not-found")]
+    [InlineData("POST", "/ui/proxy/1/v1/faults", "unsupported-media-type")]
+    public async Task Proxy_AnythingButAMembersOwnEndpoints_IsRefused(string method, string target, string type) =>
+        await ProblemAssert.IsAsync(ProblemType.All.Single(known => known.Name == type), await node.SendAsync(new HttpMethod(method), target));
+
+    [Fact]
+    public async Task Proxy_WithTlsAndUsers_HasOnlyTheCallersPermissions()
+    {
+        using TestAuthority authority = new();
+        TlsPaths tls = authority.Issue("node", "127.0.0.1");
+        await using TestServer server = TestServer.Start(
+            ("name", "127.0.0.1"), ("listen", "https://127.0.0.1:0"), ("tls-cert", tls.Certificate), ("tls-key", tls.Key), ("enable-fault-injection", "true"),
+            ("peer-tls-cert", tls.Certificate), ("peer-tls-key", tls.Key), ("peer-tls-ca", authority.AuthorityPath));
+        using HttpClient client = new(new SocketsHttpHandler { SslOptions = { CertificateChainPolicy = authority.Policy } });
+        client.BaseAddress = server.BaseAddress;
+        await TestServer.UntilAsync(async () => (await client.GetAsync("/readyz")).IsSuccessStatusCode, "the node is ready");
+        await client.PutAsJsonAsync("/v1/auth/users/root", new { password = "p", roles = new[] { "root" } });
+        await client.PutAsJsonAsync("/v1/auth/users/ada", new { password = "p" });
+        (await client.PostAsync("/v1/auth/enable", null)).EnsureSuccessStatusCode();
+
+        client.DefaultRequestHeaders.Add("X-Requested-With", "dashboard");
+        using HttpResponseMessage anonymous = await client.GetAsync("/ui/proxy/1/v1/status");
+        client.DefaultRequestHeaders.Authorization = new("Basic", Convert.ToBase64String("ada:p"u8));
+        using HttpResponseMessage forbidden = await client.PostAsJsonAsync("/ui/proxy/1/v1/faults", new { tickFactor = 2 });
+        client.DefaultRequestHeaders.Authorization = new("Basic", Convert.ToBase64String("root:p"u8));
+        using HttpResponseMessage allowed = await client.PostAsJsonAsync("/ui/proxy/1/v1/faults", new { stallLogMs = 1 });
+        JsonNode faults = JsonNode.Parse(await client.GetStringAsync("/v1/faults"))!;
+
+        // With a Basic challenge, the browser would cover the login form with its own dialog.
+        Assert.Equal((HttpStatusCode.Unauthorized, "Bearer"), (anonymous.StatusCode, Assert.Single(anonymous.Headers.WwwAuthenticate).Scheme));
+        Assert.Equal((HttpStatusCode.Forbidden, HttpStatusCode.OK), (forbidden.StatusCode, allowed.StatusCode));
+        Assert.Equal((1, 1), ((int)faults["stallLogMs"]!, (int)faults["tickFactor"]!));
+    }
+
+    [Fact]
+    public async Task Proxy_AnotherServerAtTheMembersUrl_SaysSo()
+    {
+        await using TestServer server = await TestServer.StartReadyAsync(("name", "lost"), ("advertise", node.BaseAddress.GetLeftPart(UriPartial.Authority)));
+
+        string detail = await ProblemAssert.IsAsync(ProblemType.MemberUnreachable, await server.Client.GetAsync("/ui/proxy/1/v1/status"));
+
+        Assert.Contains("Check --advertise of lost", detail, StringComparison.Ordinal);
+    }
+
+    /// <summary>The files that a page or a module loads.</summary>
+    [GeneratedRegex("""(^import\b[^;]*?from ?|^export \{[^;]*?from |^  <(link|script) .*(href|src)=)["'](?<path>[^"']+)["']""", RegexOptions.Multiline)]
+    private static partial Regex Reference();
+}
