@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
 # Runs RaftStore with real programs, and installs those that are missing. All
-# three suites take about 20 minutes on two cores.
+# suites together take about 25 minutes on two cores.
 #
 #   scripts/integration.sh [SUITE...]
 #
+#   Dashboard     the dashboard in Chromium; SCREENSHOTS=DIR saves its pages
 #   Differential  random calls to etcd and to RaftStore must get equal responses;
 #                 SEED=N and SEQUENCES=N choose them
 #   Kubernetes    kubeadm's checks, kube-apiserver and the controller manager
@@ -22,16 +23,16 @@ readonly KUBERNETES_VERSION=1.34.3
 tools=$BUILD_DIR/tools
 export PATH=$tools/etcd/usr/bin:$PATH:$tools/kubernetes/bin:/usr/sbin
 
-(($# > 0)) || set -- Differential Kubernetes Pods
+(($# > 0)) || set -- Dashboard Differential Kubernetes Pods
 filter=
 for suite; do
   case $suite in
-    Differential | Kubernetes | Pods) filter+="|FullyQualifiedName~Integration.$suite." ;;
+    Dashboard | Differential | Kubernetes | Pods) filter+="|FullyQualifiedName~Integration.$suite." ;;
     -h | --help)
       usage
       exit 0
       ;;
-    *) die "$USAGE" "There is no suite '$suite'. There are: Differential, Kubernetes, Pods." ;;
+    *) die "$USAGE" "There is no suite '$suite'. There are: Dashboard, Differential, Kubernetes, Pods." ;;
   esac
 done
 
@@ -75,6 +76,12 @@ if [[ $* == *Pods* && $(id -u) == 0 ]] && has apt-get; then
     say "Installing ${missing[*]} …"
     apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
   fi
+fi
+
+if [[ $* == *Dashboard* ]] && ! has chromium; then
+  { [[ $(id -u) == 0 ]] && has apt-get; } || die 1 "Install Chromium, and put it on the PATH as chromium."
+  say "Installing Chromium …"
+  apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends chromium fonts-inter >/dev/null
 fi
 
 require_dotnet
