@@ -10,29 +10,31 @@
 #   Kubernetes    kubeadm's checks, kube-apiserver and the controller manager
 #   Pods          nodes in network namespaces: DNS names, IPv4 and IPv6,
 #                 certificates, nginx and HAProxy; needs root
+#   Monitoring    Prometheus scrapes a cluster, and runs our alerts and queries;
+#                 traces arrive over OTLP
 #
 # Programs on the PATH are used first. Kubernetes comes from conda-forge, which
-# needs micromamba, and etcd from Debian unstable; both go into .build/tools.
-# As root on Debian, the small tools are installed with apt-get. A test whose
-# program is still missing is skipped, and says so.
-# RAFTSTORE=PATH runs another build of the server in the last two suites.
+# needs micromamba, and etcd and Prometheus from Debian unstable; all go into
+# .build/tools. As root on Debian, the small tools are installed with apt-get.
+# A test whose program is still missing is skipped, and says so.
+# RAFTSTORE=PATH runs another build of the server in Kubernetes and Pods.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 readonly KUBERNETES_VERSION=1.34.3
 tools=$BUILD_DIR/tools
-export PATH=$tools/etcd/usr/bin:$PATH:$tools/kubernetes/bin:/usr/sbin
+export PATH=$tools/etcd/usr/bin:$PATH:$tools/kubernetes/bin:$tools/prometheus/usr/bin:/usr/sbin
 
-(($# > 0)) || set -- Dashboard Differential Kubernetes Pods
+(($# > 0)) || set -- Dashboard Differential Kubernetes Monitoring Pods
 filter=
 for suite; do
   case $suite in
-    Dashboard | Differential | Kubernetes | Pods) filter+="|FullyQualifiedName~Integration.$suite." ;;
+    Dashboard | Differential | Kubernetes | Monitoring | Pods) filter+="|FullyQualifiedName~Integration.$suite." ;;
     -h | --help)
       usage
       exit 0
       ;;
-    *) die "$USAGE" "There is no suite '$suite'. There are: Dashboard, Differential, Kubernetes, Pods." ;;
+    *) die "$USAGE" "There is no suite '$suite'. There are: Dashboard, Differential, Kubernetes, Monitoring, Pods." ;;
   esac
 done
 
@@ -40,31 +42,37 @@ has() { command -v "$1" >/dev/null 2>&1; }
 
 has_current_etcd() { [[ $(etcd --version 2>/dev/null) =~ Version:\ 3\.([0-9]+) ]] && ((BASH_REMATCH[1] >= 5)); }
 
-# Unpacks the packages with a separate state for apt, so the system stays as it is.
-install_etcd() {
-  local state=$tools/apt keys=/usr/share/keyrings/debian-archive-keyring.gpg mirror package
+# unpack_unstable DIRECTORY PACKAGE...: uses a separate state for apt, so the system stays as it is.
+unpack_unstable() {
+  local target=$1 packages=("${@:2}") state=$tools/apt keys=/usr/share/keyrings/debian-archive-keyring.gpg mirror package
   has apt-get && [[ -r $keys ]] || return 1
   # shellcheck disable=SC2016
   mirror=$(apt-get indextargets --no-release-info --format '$(REPO_URI)' | grep -v security | sed -n 1p)
-  mkdir -p "$state/lists/partial" "$state/sources" "$tools/etcd"
+  mkdir -p "$state/lists/partial" "$state/sources" "$target"
   echo "deb [signed-by=$keys] $mirror unstable main" >"$state/sources/debian.list"
   set -- -qq -o Dir::Etc::SourceList=/dev/null -o "Dir::Etc::SourceParts=$state/sources" -o "Dir::State::Lists=$state/lists" -o "Dir::Cache=$state" \
     -o Dir::State::Status=/dev/null -o APT::Sandbox::User=root
-  apt-get "$@" update && (cd "$state" && apt-get "$@" download etcd-server etcd-client) || return 1
-  for package in "$state"/*.deb; do dpkg-deb --extract "$package" "$tools/etcd"; done
+  apt-get "$@" update && (cd "$state" && apt-get "$@" download "${packages[@]}") || return 1
+  for package in "$state"/*.deb; do dpkg-deb --extract "$package" "$target"; done
   rm -r "$state"
   hash -r
 }
 
 if ! has_current_etcd; then
   say "Installing etcd …"
-  { install_etcd && has_current_etcd; } || die 1 "Install etcd 3.5 or later (https://etcd.io/docs/latest/install/), and put it on the PATH."
+  { unpack_unstable "$tools/etcd" etcd-server etcd-client && has_current_etcd; } ||
+    die 1 "Install etcd 3.5 or later (https://etcd.io/docs/latest/install/), and put it on the PATH."
 fi
 
 if [[ $* == *Kubernetes* ]] && ! { has kubeadm && has kube-apiserver && has kube-controller-manager; }; then
   has micromamba || die 1 "Install micromamba (https://mamba.readthedocs.io), or put kubeadm, kube-apiserver and kube-controller-manager on the PATH."
   say "Installing Kubernetes $KUBERNETES_VERSION …"
   micromamba create -q -y -p "$tools/kubernetes" -c conda-forge "kubernetes-server=$KUBERNETES_VERSION" "kubernetes-node=$KUBERNETES_VERSION"
+fi
+
+if [[ $* == *Monitoring* ]] && ! { has prometheus && has promtool; }; then
+  say "Installing Prometheus …"
+  unpack_unstable "$tools/prometheus" prometheus promtool || die 1 "Install Prometheus (https://prometheus.io/download/), and put it on the PATH."
 fi
 
 if [[ $* == *Pods* && $(id -u) == 0 ]] && has apt-get; then

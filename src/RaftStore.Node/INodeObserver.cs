@@ -1,8 +1,13 @@
+using System.Diagnostics;
+
 namespace RaftStore.Node;
 
-/// <summary>Receives the durations of a node's work, for histograms. The methods run on the event loop, so they must not block or throw.</summary>
+/// <summary>Receives the measurements of a node's work, for metrics and traces. The methods run on the event loop, so they must not block or throw.</summary>
 public interface INodeObserver
 {
+    /// <summary>The source of the node's spans; null for none. A request gets spans if its caller's <see cref="Activity.Current"/> is sampled.</summary>
+    ActivitySource? Tracing { get; }
+
     /// <summary>Called after each write to the log, with its duration including the sync.</summary>
     void LogSynced(TimeSpan duration);
 
@@ -11,4 +16,10 @@ public interface INodeObserver
 
     /// <summary>Called whenever applied entries become visible to readers, with the time spent applying them.</summary>
     void Applied(TimeSpan duration);
+
+    /// <summary>Called with a member's name and the round-trip time of a status request to it. A leader polls every voter once a second.</summary>
+    void PeerResponded(string peer, TimeSpan roundTrip);
+
+    /// <summary>Called with a member's name for each frame that was not sent to it, because its connection was down or its queue was full.</summary>
+    void PeerSendFailed(string peer);
 }

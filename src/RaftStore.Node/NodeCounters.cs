@@ -10,12 +10,14 @@ namespace RaftStore.Node;
 /// <param name="ForwardedWritesServed">Writes proposed for other members.</param>
 /// <param name="RefusedWrites">Writes refused because a queue, a table or the disk was full.</param>
 /// <param name="TimedOutWrites">Writes that timed out.</param>
+/// <param name="FailedWrites">Writes of local callers that the event loop completed as not applied, or with an unknown outcome.</param>
 /// <param name="FramesSent">Frames passed to the transport.</param>
 /// <param name="FramesDropped">Frames dropped because a connection or the input queue was full.</param>
 /// <param name="FramesRefused">Frames that were malformed or not from a member.</param>
 /// <param name="AppendsDropped">AppendEntries refused because this node's disk was full or too many entries were waiting to be applied.</param>
 /// <param name="Campaigns">Elections that this node started.</param>
 /// <param name="LeaderChanges">How many times the known leader changed or was lost.</param>
+/// <param name="LeadersSeen">How many times the node found a leader after it had none or a different one.</param>
 /// <param name="SnapshotsTaken">Snapshots written.</param>
 /// <param name="SnapshotsFailed">Snapshots abandoned because the disk was full.</param>
 /// <param name="SnapshotsSent">Snapshots that were sent and installed by a follower.</param>
@@ -32,12 +34,14 @@ public readonly record struct NodeCounters(
     long ForwardedWritesServed,
     long RefusedWrites,
     long TimedOutWrites,
+    long FailedWrites,
     long FramesSent,
     long FramesDropped,
     long FramesRefused,
     long AppendsDropped,
     long Campaigns,
     long LeaderChanges,
+    long LeadersSeen,
     long SnapshotsTaken,
     long SnapshotsFailed,
     long SnapshotsSent,

@@ -46,6 +46,6 @@ public sealed record NodeOptions
     /// follower also uses it for entries in flight when its disk fills up. It holds tens of thousands of deletions or a full window of puts.</summary>
     public long LogReserveBytes { get; init; } = 16L << 20;
 
-    /// <summary>Receives the durations of syncs, commits and applying; null to measure nothing.</summary>
+    /// <summary>Receives the node's measurements and spans; null to measure nothing.</summary>
     public INodeObserver? Observer { get; init; }
 }

@@ -1,3 +1,7 @@
+using System.Globalization;
+using System.Text.Encodings.Web;
+using System.Text.Json;
+using System.Text.Json.Nodes;
 using Microsoft.Extensions.Logging.Console;
 using RaftStore.Daemon.CommandLine;
 
@@ -6,17 +10,35 @@ namespace RaftStore.Daemon;
 /// <summary>Configures logging to standard output, and defines the program's own log messages.</summary>
 internal static partial class ConsoleLog
 {
+    private const string TimestampFormat = "yyyy-MM-ddTHH:mm:ss.fffZ";
+
+    /// <summary>Logs are not HTML, so quotes and angle brackets stay readable.</summary>
+    private static readonly JavaScriptEncoder JsonEscaping = JavaScriptEncoder.UnsafeRelaxedJsonEscaping;
+
     /// <summary>Creates the loggers. Disposing of the factory flushes them.</summary>
     /// <param name="configurationFile">The path of <c>appsettings.json</c>, for log levels; the file may be missing.</param>
-    public static ILoggerFactory Create(string configurationFile) => LoggerFactory.Create(logging =>
+    /// <param name="isJson">True for one JSON object per line.</param>
+    public static ILoggerFactory Create(string configurationFile, bool isJson) => LoggerFactory.Create(logging =>
     {
-        logging.AddSimpleConsole(console =>
+        if (isJson)
         {
-            console.SingleLine = true;
-            console.UseUtcTimestamp = true;
-            console.TimestampFormat = "yyyy-MM-ddTHH:mm:ss.fffZ ";
-            console.ColorBehavior = LoggerColorBehavior.Disabled;
-        });
+            logging.AddJsonConsole(console =>
+            {
+                console.UseUtcTimestamp = true;
+                console.TimestampFormat = TimestampFormat;
+                console.JsonWriterOptions = new JsonWriterOptions { Encoder = JsonEscaping };
+            });
+        }
+        else
+        {
+            logging.AddSimpleConsole(console =>
+            {
+                console.SingleLine = true;
+                console.UseUtcTimestamp = true;
+                console.TimestampFormat = TimestampFormat + " ";
+                console.ColorBehavior = LoggerColorBehavior.Disabled;
+            });
+        }
 
         // Logging must never block on a full output queue, because the logging thread may be one that every request depends on.
         logging.Services.Configure<ConsoleLoggerOptions>(console => console.QueueFullMode = ConsoleLoggerQueueFullMode.DropWrite);
@@ -41,6 +63,16 @@ internal static partial class ConsoleLog
         logging.Services.Configure<LoggerFilterOptions>(filter => filter.CaptureScopes = false);
     });
 
+    /// <summary>Formats a fatal error like a line of the JSON log. Such an error bypasses the loggers, whose queue may be full or never flushed.</summary>
+    public static string FatalAsJson(string message) => new JsonObject
+    {
+        ["Timestamp"] = DateTime.UtcNow.ToString(TimestampFormat, CultureInfo.InvariantCulture),
+        ["EventId"] = 0,
+        ["LogLevel"] = nameof(LogLevel.Critical),
+        ["Category"] = "RaftStore.Host",
+        ["Message"] = message,
+    }.ToJsonString(new JsonSerializerOptions { Encoder = JsonEscaping });
+
     [LoggerMessage(1006, LogLevel.Information, "SIGHUP: reading the certificates again")]
     public static partial void Reloading(ILogger logger);
 
@@ -49,4 +81,11 @@ internal static partial class ConsoleLog
 
     [LoggerMessage(1009, LogLevel.Information, "{Signal}: stopping; a second signal ends the process at once")]
     public static partial void Signalled(ILogger logger, System.Runtime.InteropServices.PosixSignal signal);
+
+    [LoggerMessage(1020, LogLevel.Information, "Sending traces to {Collector} with the protocol {Protocol}")]
+    public static partial void Tracing(ILogger logger, string collector, string protocol);
+
+    [LoggerMessage(1021, LogLevel.Warning,
+        "Spans were dropped, because {Collector} did not accept them with the protocol {Protocol}. Check that the collector runs, and its URL and protocol")]
+    public static partial void ExportFailed(ILogger logger, string collector, string protocol);
 }

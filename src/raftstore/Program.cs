@@ -20,6 +20,8 @@ internal static partial class Program
     /// <summary>The exit code that a shell reports for a process ended by SIGTERM.</summary>
     private const int SecondSignalExitCode = 128 + 15;
 
+    private static bool _logsJson;
+
     /// <returns>An exit code; <c>raftstore --help</c> lists them.</returns>
     private static async Task<int> Main(string[] args)
     {
@@ -38,7 +40,9 @@ internal static partial class Program
             }
             else if (SettingSources.Load(args, Environment.GetEnvironmentVariables(), configurationFile, Console.Out) is { } settings)
             {
-                using ILoggerFactory loggers = ConsoleLog.Create(configurationFile);
+                _logsJson = settings.LogsJson;
+                using ILoggerFactory loggers = ConsoleLog.Create(configurationFile, _logsJson);
+                using IDisposable? tracing = OtlpTracing.Start(settings, Environment.GetEnvironmentVariable, loggers);
                 await RunAsync(settings, loggers);
             }
 
@@ -49,7 +53,7 @@ internal static partial class Program
             NodeFailure failure = NodeFailure.From(exception);
             if (failure.ExitCode == NodeFailure.Invariant)
             {
-                await Console.Error.WriteLineAsync(exception.ToString());
+                await Console.Error.WriteLineAsync(_logsJson ? ConsoleLog.FatalAsJson(exception.ToString()) : exception.ToString());
             }
 
             PrintLastLine(failure.Line);
@@ -141,7 +145,8 @@ internal static partial class Program
         Exit(failure.ExitCode);
     }
 
-    private static void PrintLastLine(string line) => Console.Error.WriteLine("raftstore: " + line.ReplaceLineEndings(" "));
+    private static void PrintLastLine(string line) =>
+        Console.Error.WriteLine(_logsJson ? ConsoleLog.FatalAsJson(line) : "raftstore: " + line.ReplaceLineEndings(" "));
 
     [LibraryImport("libc", EntryPoint = "_exit")]
     private static partial void Exit(int exitCode);

@@ -96,6 +96,12 @@ internal sealed record ServerSettings(FlagSet Flags)
     public bool RefusesWhenAuditLogIsFull { get; } = Flags.Choice("audit-log-full", ["drop", "refuse"],
         "What to do while the audit log cannot be written: drop its lines, which /metrics counts, or refuse requests.") == "refuse";
 
+    public bool LogsJson { get; } = Flags.Choice("log-format", ["text", "json"], "The format of the log. With json, each line is one JSON object.") == "json";
+
+    public string? OtlpEndpoint { get; } = Flags.Text("otlp-endpoint", "URL",
+        "Sends traces to this OpenTelemetry collector: over gRPC if its port is 4317, otherwise over HTTP. The standard OTEL_ variables set the protocol, "
+        + "headers and sampling.", "OTEL_EXPORTER_OTLP_ENDPOINT, or no tracing");
+
     /// <summary>After loading, true only if <c>--insecure</c> was given and other machines can reach one of the addresses.</summary>
     public bool IsInsecure { get; init; } = Flags.Switch("insecure",
         "Allows addresses other than loopback: for --listen without --tls-cert, for --peer-listen without --peer-tls-cert.");

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Codec;
@@ -11,6 +12,11 @@ internal static class ForwardCodec
     /// <summary>The maximum command length in bytes: a command must fit into one log batch.</summary>
     public const int MaxCommandBytes = EntryBatch.MaxLengthBytes - EntryBatch.HeaderBytes - EntryBatch.EntryHeaderBytes;
 
+    /// <summary>The length of a sampled command's trace context in a frame, in bytes.</summary>
+    public const int TraceBytes = sizeof(uint) + TraceIdBytes + SpanIdBytes;
+
+    private const int TraceIdBytes = 16;
+    private const int SpanIdBytes = 8;
     private const int CommandHeaderBytes = 16;
     private const int ResultHeaderBytes = 13;
 
@@ -21,9 +27,12 @@ internal static class ForwardCodec
     public static int BytesOf(in ForwardedResult result)
         => ResultHeaderBytes + (result.Outcome == ForwardOutcome.Applied ? (int)result.Result.EncodedBytes : 0);
 
-    public static PeerFrame Encode(Envelope envelope, ReadOnlySpan<ForwardedCommand> commands)
+    /// <summary>Encodes commands.</summary>
+    /// <param name="traces">The spans of the sampled commands, by position in <paramref name="commands"/>. Empty unless the receiver accepts them.</param>
+    public static PeerFrame Encode(
+        Envelope envelope, ReadOnlySpan<ForwardedCommand> commands, ReadOnlySpan<(int Position, ActivityContext Parent)> traces = default)
     {
-        int length = 0;
+        int length = traces.Length * TraceBytes;
         foreach (ref readonly ForwardedCommand command in commands)
         {
             length += BytesOf(command.Command);
@@ -37,6 +46,13 @@ internal static class ForwardCodec
             writer.UInt32(command.TimeoutMs);
             writer.UInt32((uint)command.Command.Length);
             command.Command.Span.CopyTo(writer.Reserve(command.Command.Length));
+        }
+
+        foreach ((int position, ActivityContext parent) in traces)
+        {
+            writer.UInt32((uint)position);
+            parent.TraceId.CopyTo(writer.Reserve(TraceIdBytes));
+            parent.SpanId.CopyTo(writer.Reserve(SpanIdBytes));
         }
 
         return writer.Finish();
@@ -112,7 +128,20 @@ internal static class ForwardCodec
             commands[i] = new ForwardedCommand(id, timeoutMs, command);
         }
 
-        return reader.IsComplete ? new ForwardRequest(envelope.From, envelope.To, envelope.Term, commands, commandBytes) : null;
+        commandBytes -= reader.Remaining;
+        Dictionary<ulong, ActivityContext>? traces = null;
+        while (reader.Remaining > 0)
+        {
+            uint position = reader.UInt32();
+            ReadOnlySpan<byte> traceId = reader.Bytes(TraceIdBytes).Span;
+            ReadOnlySpan<byte> spanId = reader.Bytes(SpanIdBytes).Span;
+            if (reader.IsBroken || position >= count || !(traces ??= []).TryAdd(commands[position].Id, SampledContext(traceId, spanId)))
+            {
+                return null;
+            }
+        }
+
+        return reader.IsComplete ? new ForwardRequest(envelope.From, envelope.To, envelope.Term, commands, commandBytes) { Traces = traces } : null;
     }
 
     /// <summary>Decodes what follows the envelope; null if it is malformed.</summary>
@@ -163,4 +192,7 @@ internal static class ForwardCodec
 
         return new ForwardQuery(envelope.From, envelope.To, envelope.Term, ids);
     }
+
+    private static ActivityContext SampledContext(ReadOnlySpan<byte> traceId, ReadOnlySpan<byte> spanId) =>
+        new(ActivityTraceId.CreateFromBytes(traceId), ActivitySpanId.CreateFromBytes(spanId), ActivityTraceFlags.Recorded, isRemote: true);
 }

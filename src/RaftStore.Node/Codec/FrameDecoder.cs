@@ -175,6 +175,7 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self, GroupId group
 
         ClusterStatusResponse response = new(envelope.From, envelope.To, envelope.Term, record.RequestId, View: null)
         {
+            AcceptsTraces = record.AcceptsTraces,
             MaxRulesVersion = (RulesVersion)record.MaxRulesVersion,
             MemoryQuotaBytes = record.MemoryQuotaBytes,
         };

@@ -145,6 +145,7 @@ internal static class MessageEncoder
         MaxRulesVersion = (int)response.MaxRulesVersion,
         MemoryQuotaBytes = response.MemoryQuotaBytes,
         IsLeader = response.View is not null,
+        AcceptsTraces = response.AcceptsTraces,
         CommitIndex = response.View?.CommitIndex ?? 0,
         Members = [.. (response.View?.Members ?? []).Select(WireRecords.ToRecord)],
     };

@@ -25,6 +25,8 @@ internal sealed class Counters
 
     public long TimedOutWrites { get; set; }
 
+    public long FailedWrites { get; set; }
+
     public long FramesSent { get; set; }
 
     public long FramesDropped { get; set; }
@@ -34,6 +36,8 @@ internal sealed class Counters
     public long Campaigns { get; set; }
 
     public long LeaderChanges { get; set; }
+
+    public long LeadersSeen { get; set; }
 
     public long SnapshotsTaken { get; set; }
 
@@ -62,12 +66,14 @@ internal sealed class Counters
         ForwardedWritesServed,
         RefusedWrites,
         TimedOutWrites,
+        FailedWrites,
         FramesSent,
         FramesDropped + Interlocked.Read(ref _framesDroppedAtQueue),
         Interlocked.Read(ref _framesRefused),
         AppendsDropped,
         Campaigns,
         LeaderChanges,
+        LeadersSeen,
         SnapshotsTaken,
         SnapshotsFailed,
         SnapshotsSent,

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Loop;
@@ -58,6 +59,13 @@ internal sealed class LoopContext
     public long NowMs { get; set; }
 
     public bool IsLeader => Core.Role == RaftRole.Leader;
+
+    /// <summary>True if something listens to this node's spans.</summary>
+    public bool IsTracing => Options.Observer?.Tracing?.HasListeners() == true;
+
+    /// <summary>Continues the trace of another member's request; null if this node does not trace.</summary>
+    public RequestTrace? ContinueTrace(ActivityContext parent) =>
+        IsTracing ? new RequestTrace(Options.Observer!.Tracing!, parent, Core.Configuration.Find(Self)?.Name) : null;
 
     /// <summary>Tells the core that the node has lost or regained a correct state. A node without a correct state must not lead.</summary>
     public void StateChanged()

@@ -3,7 +3,8 @@ using RaftStore.Node.Codec;
 namespace RaftStore.Node.Loop;
 
 /// <summary>Sends messages to the other members. Event loop only.</summary>
-internal sealed class Outbox(ClusterId cluster, GroupId group, IPeerTransport transport, Counters counters)
+/// <param name="sendFailed">Called with the receiver of each frame that was not sent.</param>
+internal sealed class Outbox(ClusterId cluster, GroupId group, IPeerTransport transport, Counters counters, Action<NodeId> sendFailed)
 {
     /// <summary>Sends a message.</summary>
     /// <returns>False if the message was certainly not sent.</returns>
@@ -24,6 +25,7 @@ internal sealed class Outbox(ClusterId cluster, GroupId group, IPeerTransport tr
         }
 
         counters.FramesDropped++;
+        sendFailed(to);
         return false;
     }
 

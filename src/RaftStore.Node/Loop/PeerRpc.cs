@@ -4,7 +4,7 @@ namespace RaftStore.Node.Loop;
 
 /// <summary>Request-response calls between members, with deadlines and deduplication. Each call allocates, so use this class only for rare requests. Forwarded
 /// writes and snapshots have their own protocols. Event loop only.</summary>
-internal sealed class PeerRpc(LoopContext context) : LoopComponent
+internal sealed class PeerRpc(LoopContext context, Func<long> microseconds) : LoopComponent
 {
     /// <summary>Maximum number of pending requests. The requests come from callers, and the input queue has the same limit
     /// (<see cref="InputQueue.MaxControlRequests"/>).</summary>
@@ -29,7 +29,7 @@ internal sealed class PeerRpc(LoopContext context) : LoopComponent
             return false;
         }
 
-        _pending.Add(new Call(request, deadlineMs, typeof(TResponse), response => callback((TResponse?)response)));
+        _pending.Add(new Call(request, microseconds(), deadlineMs, typeof(TResponse), response => callback((TResponse?)response)));
         return true;
     }
 
@@ -112,8 +112,15 @@ internal sealed class PeerRpc(LoopContext context) : LoopComponent
     {
         Call call = _pending[index];
         _pending.RemoveAt(index);
+
+        // Only a status request gets its response at once, so only it measures the round trip.
+        if (response is ClusterStatusResponse && context.Core.Configuration.Find(response.From) is { } peer)
+        {
+            context.Options.Observer?.PeerResponded(peer.Name, TimeSpan.FromMicroseconds(microseconds() - call.SentUs));
+        }
+
         call.Callback(response);
     }
 
-    private readonly record struct Call(PeerRpcRequest Request, long DeadlineMs, Type ResponseType, Action<PeerRpcResponse?> Callback);
+    private readonly record struct Call(PeerRpcRequest Request, long SentUs, long DeadlineMs, Type ResponseType, Action<PeerRpcResponse?> Callback);
 }

@@ -42,6 +42,10 @@ public sealed record ClusterStatusResponseRecord
     /// <summary>The largest quota that the sender has memory for, in bytes; 0 if the sender reports none.</summary>
     [ProtoMember(6)]
     public long MemoryQuotaBytes { get; init; }
+
+    /// <summary>True if the sender traces, and can decode trace contexts in forwarded writes.</summary>
+    [ProtoMember(15)]
+    public bool AcceptsTraces { get; init; }
 }
 
 /// <summary>A member's state as the leader knows it; -1 means unknown.</summary>

@@ -1,3 +1,5 @@
+using System.Diagnostics;
+
 namespace RaftStore.Node.Messages;
 
 /// <summary>The outcome of a forwarded command. The numbers are part of the wire format.</summary>
@@ -34,7 +36,11 @@ internal readonly record struct ForwardedCommand(ulong Id, uint TimeoutMs, ReadO
 /// repeated frame does no harm.</summary>
 /// <param name="CommandBytes">The total length of the commands.</param>
 internal sealed record ForwardRequest(NodeId From, NodeId To, long Term, IReadOnlyList<ForwardedCommand> Commands, long CommandBytes)
-    : Message(From, To, Term);
+    : Message(From, To, Term)
+{
+    /// <summary>The sender's spans of the sampled commands, by command id; null if there are none.</summary>
+    public IReadOnlyDictionary<ulong, ActivityContext>? Traces { get; init; }
+}
 
 /// <summary>The outcome of one forwarded command.</summary>
 internal readonly record struct ForwardedResult(ulong Id, ForwardOutcome Outcome, KvResult Result);

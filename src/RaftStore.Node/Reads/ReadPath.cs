@@ -50,6 +50,7 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
             return;
         }
 
+        read.Trace?.Enter(RequestTrace.ReadIndex);
         if (read.DeadlineMs <= context.NowMs)
         {
             Finish(read, RefusalReason.TimedOut);
@@ -219,6 +220,7 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
         // Even with a confirmed index, the read is refused if the state is corrupt or a snapshot is being loaded.
         reason = reason == RefusalReason.None ? context.StateRefusal : reason;
         context.Counters.ConfirmedReads += reason == RefusalReason.None ? 1 : 0;
+        read.Trace?.End(reason);
         context.Deadlines.Remove(read);
         context.ReleaseWaiter();
         context.Completions.Add(read, reason);

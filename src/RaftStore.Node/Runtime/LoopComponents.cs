@@ -34,7 +34,8 @@ internal sealed class LoopComponents
         _log = new LogState(start.Log, context.Options.LogReserveBytes);
         _held = new HeldMessages(message => context.Outbox.Send(message));
         LeaderlessTimer leaderless = new(context);
-        _writes = new WritePath(context, _log, leaderless, writePool, start.Microseconds);
+        _rpc = new PeerRpc(context, start.Microseconds);
+        _writes = new WritePath(context, _log, leaderless, _rpc, writePool, start.Microseconds);
         Applier = new Applier(start, context, _writes.Proposed);
         _reads = new ReadPath(context, leaderless, Applier);
         LogRetention retention = new(context, _log);
@@ -43,7 +44,6 @@ internal sealed class LoopComponents
         SnapshotInstaller installer = new(context, Applier, retention, snapshots, workers.Snapshots);
         CorruptionChecker checker = new(context, Applier);
         StateRepair repair = new(context, checker, (snapshots, installer), workers.Snapshots, start.Quarantine.Read());
-        _rpc = new PeerRpc(context);
         AdminExecutor admin = new(context, _rpc, repair);
 
         // An iteration calls each method on the components in this order.

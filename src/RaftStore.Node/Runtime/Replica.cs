@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Jobs;
 using RaftStore.Node.Loop;
@@ -14,6 +15,7 @@ namespace RaftStore.Node.Runtime;
 public sealed class Replica
 {
     private readonly NodeOptions _options;
+    private readonly ActivitySource? _tracing;
     private readonly InputQueue _inputs;
     private readonly FrameDecoder _decoder;
     private readonly Counters _counters = new();
@@ -25,6 +27,7 @@ public sealed class Replica
     public Replica(NodeOptions options, NodeStart start, IPeerTransport transport)
     {
         _options = options;
+        _tracing = options.Observer?.Tracing;
         _inputs = new InputQueue(options);
         _decoder = new FrameDecoder(options.Cluster, options.Raft.Id, options.Group);
         SnapshotFile? latest = start.Snapshots.Latest;
@@ -36,7 +39,7 @@ public sealed class Replica
             Options = options,
             Core = Core,
             Inputs = _inputs,
-            Outbox = new Outbox(options.Cluster, options.Group, transport, _counters),
+            Outbox = new Outbox(options.Cluster, options.Group, transport, _counters, ReportSendFailure),
             Deadlines = new TimerWheel(start.Initial.NowMs),
             Ids = new RequestIdGenerator(options.Raft, start.Initial),
             Counters = _counters,
@@ -106,6 +109,7 @@ public sealed class Replica
         write.DeadlineMs = deadlineMs;
         write.ResumeOn = resumeOn;
         write.WaitsForLeader = waitsForLeader;
+        write.Trace = TraceOfCaller();
 
         // Create the task first: once the waiter is queued, the event loop may complete it at any moment.
         ValueTask<WriteOutcome> task = write.CreateTask();
@@ -259,6 +263,7 @@ public sealed class Replica
         read.DeadlineMs = deadlineMs;
         read.ResumeOn = resumeOn;
         read.WaitsForLeader = waitsForLeader;
+        read.Trace = TraceOfCaller();
         ValueTask<RefusalReason> task = read.CreateTask();
         RefusalReason refusal = _inputs.TryAdd(read);
         if (refusal == RefusalReason.None)
@@ -268,6 +273,18 @@ public sealed class Replica
 
         read.Reset();
         return new ValueTask<RefusalReason>(refusal);
+    }
+
+    // Background work inherits the span of the request that started it, so a span that has ended is ignored.
+    private RequestTrace? TraceOfCaller() => _tracing?.HasListeners() == true && Activity.Current is { Recorded: true, IsStopped: false } caller
+        ? new RequestTrace(_tracing, caller.Context, Status.Configuration.Find(_options.Raft.Id)?.Name) : null;
+
+    private void ReportSendFailure(NodeId to)
+    {
+        if (_options.Observer is { } observer && Core.Configuration.Find(to) is { } peer)
+        {
+            observer.PeerSendFailed(peer.Name);
+        }
     }
 
     private ValueTask<AdminOutcome> SubmitAdminAction(AdminAction action, long deadlineMs)

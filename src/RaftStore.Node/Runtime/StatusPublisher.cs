@@ -101,6 +101,7 @@ internal sealed class StatusPublisher
         {
             _leader = core.Leader;
             _context.Counters.LeaderChanges++;
+            _context.Counters.LeadersSeen += _leader.IsNone ? 0 : 1;
         }
 
         if (core.Role != _role)

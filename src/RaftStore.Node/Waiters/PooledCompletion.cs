@@ -33,6 +33,7 @@ internal abstract class PooledCompletion<TResult> : Waiter, ICompletion
     {
         _source.Reset();
         Result = default;
+        Trace = null;
         Recycle();
     }
 

@@ -13,6 +13,9 @@ internal abstract class Waiter
     /// <summary>True to wait until the deadline even if the cluster has had no leader for a long time.</summary>
     public bool WaitsForLeader { get; set; }
 
+    /// <summary>The request's spans; null unless the request is sampled.</summary>
+    public RequestTrace? Trace { get; set; }
+
     /// <summary>The waiter's slot in the timer wheel; -1 if it has none.</summary>
     public int WheelSlot { get; set; } = -1;
 

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using RaftStore.Node.Loop;
 using RaftStore.Node.Messages;
 using RaftStore.Node.Waiters;
@@ -103,6 +104,7 @@ internal sealed class ForwardHandler(LoopContext context, WaiterPool<WriteWaiter
         write.Origin = request.From;
         write.OriginId = command.Id;
         write.DeadlineMs = context.NowMs + command.TimeoutMs;
+        write.Trace = request.Traces is { } traces && traces.TryGetValue(command.Id, out ActivityContext parent) ? context.ContinueTrace(parent) : null;
         return write;
     }
 }

@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using System.Runtime.InteropServices;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Loop;
@@ -9,7 +10,7 @@ namespace RaftStore.Node.Writes;
 /// <summary>Forwards writes to the leader, many per frame, and tracks them until the leader responds. A write is sent again only if the leader refused it, or
 /// if it was certainly not sent. Event loop only.</summary>
 /// <remarks>The caller gets its result once this node has applied the write too, so that a stale read on this node sees the write.</remarks>
-internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> waiting, WriteFinisher finish)
+internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> waiting, WriteTracer tracer, WriteFinisher finish)
 {
     /// <summary>How many heartbeat intervals to wait for responses from a former leader. A former leader that is still connected to the new leader responds
     /// within one or two intervals.</summary>
@@ -21,6 +22,7 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
     private readonly WriteTable _pending = new();
     private readonly WaiterList<WriteWaiter> _committed = new();
     private readonly List<ForwardedCommand> _frame = [];
+    private readonly List<(int Position, ActivityContext Parent)> _traces = [];
     private readonly RetryDelay _retryDelay = new();
     private (NodeId Leader, long Term) _followed;
     private long _followedSinceMs;
@@ -194,13 +196,20 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
     private bool SendFrame(NodeId leader)
     {
         _frame.Clear();
+        _traces.Clear();
         int bytes = 0;
         for (WriteWaiter? write = waiting.First; write is not null; write = WaiterList<WriteWaiter>.After(write))
         {
-            int longer = bytes + ForwardCodec.BytesOf(write.Command);
+            int longer = bytes + ForwardCodec.BytesOf(write.Command) + (write.Trace is null ? 0 : ForwardCodec.TraceBytes);
             if (_frame.Count > 0 && longer > ForwardCodec.FrameBytes)
             {
                 break;
+            }
+
+            write.Trace?.Enter(RequestTrace.Forward);
+            if (write.Trace?.Stage is { Recorded: true } span && tracer.LeaderAcceptsTraces)
+            {
+                _traces.Add((_frame.Count, span.Context));
             }
 
             bytes = longer;
@@ -213,7 +222,8 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
             _frame[i] = _frame[i] with { Id = firstId + (ulong)i };
         }
 
-        PeerFrame frame = ForwardCodec.Encode(context.Outbox.EnvelopeFor(context.Core, leader), CollectionsMarshal.AsSpan(_frame));
+        Envelope envelope = context.Outbox.EnvelopeFor(context.Core, leader);
+        PeerFrame frame = ForwardCodec.Encode(envelope, CollectionsMarshal.AsSpan(_frame), CollectionsMarshal.AsSpan(_traces));
         if (!context.Outbox.Send(leader, PeerChannel.Bulk, frame))
         {
             return false;
@@ -239,6 +249,7 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
         switch (result.Outcome)
         {
             case ForwardOutcome.Applied:
+                write.Trace?.Enter(RequestTrace.Apply);
                 write.Stage = WriteStage.Committed;
                 write.Key = appliedIndex;
                 write.Outcome = new WriteOutcome(WriteCertainty.Applied, RefusalReason.None, result.Result);
@@ -247,6 +258,7 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
             case ForwardOutcome.NotLeader or ForwardOutcome.ShuttingDown:
                 // The write was certainly not applied. It is retried at once with a new leader, or after a delay with the same leader.
                 _retryDelay.Begin(context.Core, context.NowMs);
+                write.Trace?.Enter(RequestTrace.Queue);
                 write.Stage = WriteStage.Waiting;
                 waiting.Add(write);
                 break;

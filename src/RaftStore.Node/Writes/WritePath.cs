@@ -15,6 +15,7 @@ internal sealed class WritePath : LoopComponent
     private readonly ForwardHandler _forwardHandler;
     private readonly Forwarder _forwarder;
     private readonly CommitTimer? _commitTimer;
+    private readonly WriteTracer _tracer;
 
     // Writes not proposed or forwarded yet: from callers here and, if this node leads, from other members.
     private readonly WaiterList<WriteWaiter> _waiting = new();
@@ -22,14 +23,15 @@ internal sealed class WritePath : LoopComponent
     private readonly List<WriteWaiter> _candidates = [];
     private ReadOnlyMemory<byte>[] _payloads = new ReadOnlyMemory<byte>[64];
 
-    public WritePath(LoopContext context, LogState log, LeaderlessTimer leaderless, WaiterPool<WriteWaiter> pool, Func<long> microseconds)
+    public WritePath(LoopContext context, LogState log, LeaderlessTimer leaderless, PeerRpc rpc, WaiterPool<WriteWaiter> pool, Func<long> microseconds)
     {
         _context = context;
         _admission = new WriteAdmission(context, log);
         _leaderless = leaderless;
         _responder = new ForwardResponder(context);
         _forwardHandler = new ForwardHandler(context, pool, _responder, AddForwarded);
-        _forwarder = new Forwarder(context, _waiting, Finish);
+        _tracer = new WriteTracer(context, rpc);
+        _forwarder = new Forwarder(context, _waiting, _tracer, Finish);
         _commitTimer = context.Options.Observer is { } observer ? new CommitTimer(context.Core, observer, microseconds) : null;
         Proposed = new ProposedWrites(context, Retry, Finish);
     }
@@ -50,10 +52,12 @@ internal sealed class WritePath : LoopComponent
         inputs.Add<ForwardQuery>(_forwardHandler.Handle);
         inputs.Add<ForwardResponse>(_forwarder.Handle);
         inputs.Add<PeerChange>(_forwarder.Handle);
+        inputs.Add<PeerChange>(_tracer.Handle);
     }
 
     private void Handle(WriteWaiter write)
     {
+        write.Trace?.Enter(RequestTrace.Queue);
         if (write.DeadlineMs <= _context.NowMs)
         {
             Finish(write, WriteCertainty.NotApplied, RefusalReason.TimedOut);
@@ -91,6 +95,7 @@ internal sealed class WritePath : LoopComponent
     public override void Submit()
     {
         _commitTimer?.ReportCommitted();
+        _tracer.Advance();
         if (_context.IsLeader)
         {
             _forwardHandler.Lead(_context.Core.Term);
@@ -137,6 +142,7 @@ internal sealed class WritePath : LoopComponent
     public override void Tick()
     {
         _forwarder.Tick();
+        _tracer.Tick();
         foreach (WriteWaiter write in _leaderless.ToRefuse(_waiting))
         {
             Refuse(write, RefusalReason.NoLeader);
@@ -246,6 +252,7 @@ internal sealed class WritePath : LoopComponent
 
     private void AddForwarded(WriteWaiter write)
     {
+        write.Trace?.Enter(RequestTrace.Queue);
         _context.Deadlines.Add(write);
         _waiting.Add(write);
         _waitingForwarded++;
@@ -273,6 +280,11 @@ internal sealed class WritePath : LoopComponent
                 _context.ReleaseBytes(write);
                 write.Term = result.Term;
                 Proposed.Add(result.FirstIndex + index, write);
+                if (write.Trace is { } trace)
+                {
+                    _tracer.Proposed(trace, new EntryId(result.FirstIndex + index, result.Term));
+                }
+
                 break;
             case ProposeStatus.Overloaded:
                 Finish(write, WriteCertainty.NotApplied, RefusalReason.Overloaded);
@@ -290,6 +302,7 @@ internal sealed class WritePath : LoopComponent
 
     private void Retry(WriteWaiter write)
     {
+        write.Trace?.Enter(RequestTrace.Queue);
         write.Stage = WriteStage.Waiting;
         _waiting.Add(write);
     }
@@ -300,11 +313,13 @@ internal sealed class WritePath : LoopComponent
     private void Finish(WriteWaiter write, WriteOutcome outcome)
     {
         _context.Counters.RefusedWrites += outcome.Reason is RefusalReason.Overloaded or RefusalReason.DiskFull or RefusalReason.LowOnMemory ? 1 : 0;
+        write.Trace?.End(outcome.Reason);
         _context.Deadlines.Remove(write);
         _context.ReleaseBytes(write);
         _context.ReleaseWaiter();
         if (write.IsLocal)
         {
+            _context.Counters.FailedWrites += outcome.Certainty == WriteCertainty.Applied ? 0 : 1;
             _context.Completions.Add(write, outcome);
             return;
         }

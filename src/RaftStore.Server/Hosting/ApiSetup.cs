@@ -17,7 +17,7 @@ internal static class ApiSetup
         // Create the meter through the factory, so that several servers in one process have separate metrics.
         services.AddMetrics().AddSingleton(provider => provider.GetRequiredService<IMeterFactory>().Create(RequestTelemetry.SourceName, ServerVersion.Text))
             .AddSingleton<PrometheusExporter>().AddSingleton<RequestTelemetry>()
-            .AddSingleton<ServerMetrics>().AddSingleton<INodeObserver, NodeLatencyMetrics>();
+            .AddSingleton<ServerMetrics>().AddSingleton<INodeObserver, NodeTelemetry>();
         services.AddSingleton<BodyReader>().AddSingleton<CommonHeaders>().AddSingleton<RequestAuthenticator>().AddSingleton<UnauthenticatedStreamLimiter>();
         services.AddSingleton<MemberProxy>();
         OpenApiEndpoint.AddServices(services);
@@ -37,6 +37,9 @@ internal static class ApiSetup
         app.UseMiddleware<LeaderRedirectMiddleware>();
         app.UseMiddleware<WriteGuardMiddleware>();
 
+        // Declare all instruments first, because etcd's metrics are aliases of them.
+        app.Services.GetRequiredService<INodeObserver>();
+        app.Services.GetRequiredService<RequestTelemetry>();
         app.Services.GetRequiredService<ServerMetrics>().Declare();
         app.MapHttpApi();
         if (app.Services.GetRequiredService<ServerSettings>().ServesEtcd)

@@ -17,7 +17,8 @@ internal sealed class RequestTelemetry
         HistogramBucketBoundaries = [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10],
     };
 
-    private static readonly ActivitySource Source = new(SourceName, ServerVersion.Text);
+    /// <summary>The source of all spans: those of requests, and the node's.</summary>
+    public static readonly ActivitySource Source = new(SourceName, ServerVersion.Text);
 
     /// <summary>HTTP status codes, each boxed once.</summary>
     private static readonly object?[] BoxedStatus = new object?[1000];
@@ -56,11 +57,11 @@ internal sealed class RequestTelemetry
     }
 
     /// <summary>Records that a request has begun. Call <see cref="End"/> when the request ends.</summary>
-    /// <returns>The request's span, or null if there is no listener. A span names the route pattern, never a key.</returns>
+    /// <returns>The request's span, or null for a probe or if there is no listener. A span names the route pattern, never a key.</returns>
     public Activity? Begin(HttpContext context, ApiRequest request)
     {
         Interlocked.Increment(ref _inFlight);
-        if (!Source.HasListeners())
+        if (!Source.HasListeners() || request.Policy.IsUnmetered)
         {
             return null;
         }
@@ -69,10 +70,12 @@ internal sealed class RequestTelemetry
         IHeaderDictionary headers = context.Request.Headers;
         ActivityContext parent = Activity.Current is null && ActivityContext.TryParse(headers.TraceParent, headers.TraceState, true, out ActivityContext remote)
             ? remote : default;
-        string name = context.GetEndpoint() is RouteEndpoint endpoint
-            ? request.Policy.IsGrpc ? request.Policy.MetricName : $"{context.Request.Method} {endpoint.RoutePattern.RawText}"
-            : "HTTP";
-        return Source.StartActivity(name, ActivityKind.Server, parent)?.SetTag("raftstore.node", _nodeName);
+        string? route = (context.GetEndpoint() as RouteEndpoint)?.RoutePattern.RawText;
+        string name = request.Policy.IsGrpc ? request.Policy.MetricName : route is null ? "HTTP" : $"{MethodOf(context)} {route}";
+        Activity? span = Source.StartActivity(name, ActivityKind.Server, parent)?.SetTag("raftstore.node", _nodeName);
+        return request.Policy.IsGrpc
+            ? span?.SetTag("rpc.system", "grpc")
+            : span?.SetTag("http.request.method", MethodOf(context)).SetTag("http.route", route);
     }
 
     /// <summary>Records that a request has ended.</summary>
@@ -90,14 +93,16 @@ internal sealed class RequestTelemetry
             return;
         }
 
-        // Clients can send any HTTP method, so all unusual methods share one label value.
         int status = context.Response.StatusCode;
         KeyValuePair<string, object?> route = new("route", request.Policy.MetricName);
-        KeyValuePair<string, object?> method = new("method",
-            context.Request.Method is "GET" or "HEAD" or "PUT" or "POST" or "PATCH" or "DELETE" ? context.Request.Method : "other");
+        KeyValuePair<string, object?> method = new("method", MethodOf(context));
         _httpRequests.Add(1, route, method, new("status", BoxedStatus[status] ??= status));
         _httpDuration.Record(elapsed.TotalSeconds, route, method);
         activity?.SetTag("http.response.status_code", status)
             .SetStatus(status >= StatusCodes.Status500InternalServerError ? ActivityStatusCode.Error : default);
     }
+
+    /// <summary>Clients can send any HTTP method, so all unusual methods share one name.</summary>
+    private static string MethodOf(HttpContext context) =>
+        context.Request.Method is "GET" or "HEAD" or "PUT" or "POST" or "PATCH" or "DELETE" ? context.Request.Method : "other";
 }

@@ -13,6 +13,7 @@ internal sealed class PrometheusExporter : IDisposable
 
     private readonly MeterListener _listener = new();
     private readonly ConcurrentQueue<Family> _families = new();
+    private readonly ConcurrentQueue<Alias> _aliases = new();
     private readonly Lock _scrape = new();
 
     /// <summary>Starts listening to the meter. Instrument names become Prometheus metric names, and tags become labels.</summary>
@@ -32,7 +33,13 @@ internal sealed class PrometheusExporter : IDisposable
         _listener.Start();
     }
 
-    /// <summary>Reads all instruments, and writes them in the order of their names.</summary>
+    /// <summary>Exports an instrument under a second name too. This costs nothing between scrapes.</summary>
+    /// <param name="relabel">Maps the labels of a series to those of its copy. Different series must stay different.</param>
+    /// <exception cref="InvalidOperationException">The meter has no instrument named <paramref name="original"/>.</exception>
+    public void AddAlias(string name, string original, Func<Tag[], Tag[]> relabel) =>
+        _aliases.Enqueue(new Alias(name, _families.Single(family => family.Name == original), relabel));
+
+    /// <summary>Reads all instruments, and writes them in the order of their names. The aliases follow.</summary>
     public string Scrape()
     {
         lock (_scrape)
@@ -42,12 +49,19 @@ internal sealed class PrometheusExporter : IDisposable
             _listener.RecordObservableInstruments();
             StringBuilder text = new(16 << 10);
             Array.ForEach(families, family => family.Write(text));
+            foreach (Alias alias in _aliases)
+            {
+                alias.Original.Write(text, alias);
+            }
+
             return text.ToString();
         }
     }
 
     /// <inheritdoc/>
     public void Dispose() => _listener.Dispose();
+
+    private sealed record Alias(string Name, Family Original, Func<Tag[], Tag[]> Relabel);
 
     /// <summary>The series of one instrument, by their tags.</summary>
     private sealed class Family(Instrument instrument)
@@ -95,16 +109,18 @@ internal sealed class PrometheusExporter : IDisposable
             }
         }
 
-        public void Write(StringBuilder text)
+        public void Write(StringBuilder text, Alias? alias = null)
         {
-            text.Append(CultureInfo.InvariantCulture, $"# HELP {Name} {instrument.Description}\n# TYPE {Name} {_type}\n");
+            (string name, string? help) = alias is null ? (Name, instrument.Description) : (alias.Name, $"Another name for `{Name}`.");
+            text.Append(CultureInfo.InvariantCulture, $"# HELP {name} {help}\n# TYPE {name} {_type}\n");
             if (instrument is Counter<long> or UpDownCounter<long> && _series.Dictionary.IsEmpty)
             {
-                WriteSample(text, "", [], 0);
+                WriteSample(text, name, [], 0);
             }
 
-            foreach ((Tag[] tags, Series series) in _series.Dictionary.OrderBy(pair => Labels(pair.Key), StringComparer.Ordinal))
+            foreach ((Tag[] own, Series series) in _series.Dictionary.OrderBy(pair => Labels(pair.Key), StringComparer.Ordinal))
             {
+                Tag[] tags = alias?.Relabel(own) ?? own;
                 double sum;
                 long[] buckets;
                 lock (series)
@@ -115,13 +131,13 @@ internal sealed class PrometheusExporter : IDisposable
                 long count = 0;
                 for (int i = 0; i < buckets.Length; i++)
                 {
-                    WriteSample(text, "_bucket", [.. tags, new Tag("le", i == buckets.Length - 1 ? "+Inf" : _bounds[i])], count += buckets[i]);
+                    WriteSample(text, name + "_bucket", [.. tags, new Tag("le", i == buckets.Length - 1 ? "+Inf" : _bounds[i])], count += buckets[i]);
                 }
 
-                WriteSample(text, buckets.Length > 0 ? "_sum" : "", tags, sum);
+                WriteSample(text, buckets.Length > 0 ? name + "_sum" : name, tags, sum);
                 if (buckets.Length > 0)
                 {
-                    WriteSample(text, "_count", tags, count);
+                    WriteSample(text, name + "_count", tags, count);
                 }
             }
         }
@@ -131,8 +147,8 @@ internal sealed class PrometheusExporter : IDisposable
         private static string Escape(object? value) => new StringBuilder(Convert.ToString(value, CultureInfo.InvariantCulture))
             .Replace("\\", "\\\\").Replace("\"", "\\\"").Replace("\n", "\\n").ToString();
 
-        private void WriteSample(StringBuilder text, string suffix, Tag[] tags, double value) =>
-            text.Append(CultureInfo.InvariantCulture, $"{Name}{suffix}{Labels(tags)} {value:R}\n");
+        private static void WriteSample(StringBuilder text, string name, Tag[] tags, double value) =>
+            text.Append(CultureInfo.InvariantCulture, $"{name}{Labels(tags)} {value:R}\n");
     }
 
     private sealed class Series(int bucketCount)

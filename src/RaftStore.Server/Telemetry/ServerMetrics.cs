@@ -1,7 +1,6 @@
 using System.Diagnostics;
 using System.Diagnostics.Metrics;
 using RaftStore.Cluster.Hosting;
-using RaftStore.Node;
 using RaftStore.Server.Connections;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Audit;
@@ -52,17 +51,13 @@ internal sealed class ServerMetrics(
         Group("raftstore_quarantined", "1 while the node's state is known to differ from the others'.", () => Flag(node.Status.Divergence is not null));
         Group("raftstore_loading", "1 while the node loads a snapshot and serves no data.", () => Flag(node.Status.Loading is not null));
         Group("raftstore_log_has_space", "0 while the disk is full and new entries are rejected.", () => Flag(node.Status.HasLogSpace));
-        Group("raftstore_log_sync_seconds", "Time of a log write with its sync, by `quantile` (0.5, 0.99, 1) of the last 1,024 writes.", "quantile", () =>
-        {
-            SyncLatency sync = node.Status.SyncLatency;
-            return [("0.5", sync.P50Microseconds / 1e6), ("0.99", sync.P99Microseconds / 1e6), ("1", sync.MaxMicroseconds / 1e6)];
-        });
     }
 
     private void DeclareWork()
     {
         Group("raftstore_raft_campaigns_total", "Elections that this node started.", () => node.Counters.Campaigns);
         Group("raftstore_raft_leader_changes_total", "How often the known leader changed, or was lost.", () => node.Counters.LeaderChanges);
+        Group("raftstore_raft_leaders_seen_total", "How often the node found a new leader.", () => node.Counters.LeadersSeen);
         Group("raftstore_raft_proposals_total", "Commands that this node appended as leader.", () => node.Counters.Proposals);
         Group("raftstore_raft_applied_batches_total", "Batches applied. Entries per batch is the size of a group commit.", () => node.Counters.AppliedBatches);
         Group("raftstore_raft_applied_entries_total", "Entries applied.", () => node.Counters.AppliedEntries);
@@ -74,6 +69,7 @@ internal sealed class ServerMetrics(
         Group("raftstore_writes_served_for_peers_total", "Writes proposed for other members.", () => node.Counters.ForwardedWritesServed);
         Group("raftstore_writes_refused_total", "Writes rejected because a queue, a table, memory or the disk was full.", () => node.Counters.RefusedWrites);
         Group("raftstore_writes_timed_out_total", "Writes that timed out.", () => node.Counters.TimedOutWrites);
+        Group("raftstore_writes_failed_total", "Writes from this node's clients that failed in Raft, for any reason.", () => node.Counters.FailedWrites);
         Group("raftstore_waiters", "Requests that are waiting for the cluster.", () => node.Counters.Waiters);
         Group("raftstore_snapshots_taken_total", "Snapshots written.", () => node.Counters.SnapshotsTaken);
         Group("raftstore_snapshots_failed_total", "Snapshots abandoned because the disk was full.", () => node.Counters.SnapshotsFailed);
@@ -93,6 +89,8 @@ internal sealed class ServerMetrics(
         Group("raftstore_store_bytes", "Bytes of keys and values, old versions included.", () => node.View?.StoredBytes);
         Group("raftstore_store_cluster_time_seconds", "Cluster time of the last applied entry.", () => node.View?.ClusterTimeMs / 1e3);
         Group("raftstore_quota_used_bytes", "Bytes that count towards the quota.", () => node.View?.UsedBytes);
+        Group("raftstore_quota_live_bytes", "The bytes that must stay below the limit. History counts only towards a node's own --quota.",
+            () => Quota()?.UsedBytes);
         Group("raftstore_quota_history_bytes", "The part of the used quota that is history. Puts displace it.", () => node.View?.HistoryBytes);
         Group("raftstore_quota_limit_bytes", "The quota. When it is reached, puts are rejected.", () => Quota()?.LimitBytes);
         Group("raftstore_quota_alarm", "1 if the store is nearly full, or read-only.", () => Quota() is { } quota ? Flag(quota.HasAlarm) : null);

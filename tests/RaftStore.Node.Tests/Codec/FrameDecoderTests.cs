@@ -1,3 +1,4 @@
+using System.Diagnostics;
 using RaftStore.Kv;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Messages;
@@ -83,6 +84,28 @@ public sealed class FrameDecoderTests
         Assert.Equal([(1000UL, 1000U, "78"), (1001UL, 1000U, "797A")],
             request.Commands.Select(command => (command.Id, command.TimeoutMs, Convert.ToHexString(command.Command.Span))));
         Assert.Equal(FrameSamples.Term, request.Term);
+    }
+
+    [Fact]
+    public void TryDecode_ForwardedCommandsWithATrace_RoundTripInTheReleasedBytes()
+    {
+        byte[] frame = TracedForward(1);
+
+        ForwardRequest request = Assert.IsType<ForwardRequest>(Decode(frame));
+
+        Assert.EndsWith("797A" + "01000000" + "0AF7651916CD43DD8448EB211C80319C" + "B7AD6B7169203331", Convert.ToHexString(frame), StringComparison.Ordinal);
+        Assert.Equal(new(1001, Span), Assert.Single(request.Traces!));
+        Assert.Equal(3, request.CommandBytes);
+    }
+
+    [Fact]
+    public void TryDecode_TraceCutRepeatedOrWithoutACommand_IsRefused()
+    {
+        byte[] whole = TracedForward(1);
+        byte[][] cut = [.. Enumerable.Range(1, ForwardCodec.TraceBytes - 1).Select(missing => whole[..^missing])];
+        Array.ForEach(cut, frame => FrameSamples.Reseal(frame, frame.Length));
+
+        Assert.All([.. cut, TracedForward(1, 1), TracedForward(2)], frame => Assert.Equal("a ForwardRequest is malformed", ErrorOf(frame, PeerChannel.Bulk)));
     }
 
     [Fact]
@@ -257,6 +280,14 @@ public sealed class FrameDecoderTests
     [InlineData(new byte[] { 1, 0, 2, 1 }, -1)]
     [InlineData(new byte[] { 255, 255, 255, 255 }, -1)]
     public void PeekLengthBytes_OutOfRange_IsRefused(byte[] start, int expected) => Assert.Equal(expected, PeerFrames.PeekLengthBytes(start));
+
+    private static ActivityContext Span => new(
+        ActivityTraceId.CreateFromString("0af7651916cd43dd8448eb211c80319c"), ActivitySpanId.CreateFromString("b7ad6b7169203331"), ActivityTraceFlags.Recorded,
+        isRemote: true);
+
+    private static byte[] TracedForward(params int[] positions) => FrameSamples.Bytes(ForwardCodec.Encode(
+        new Envelope(FrameSamples.Cluster, FrameSamples.From, FrameSamples.To, FrameSamples.Term),
+        [new(1000, TimeoutMs: 1000, "x"u8.ToArray()), new(1001, TimeoutMs: 1000, "yz"u8.ToArray())], [.. positions.Select(position => (position, Span))]));
 
     private static Message Decode(byte[] frame)
     {

@@ -47,6 +47,22 @@ public sealed class HookTests
     }
 
     [Fact]
+    public void Observer_FollowerDown_GetsRoundTripsToTheOtherAndFailuresForIt()
+    {
+        RecordingObserver observer = new();
+        TestCluster cluster = new(3, options => options with { Observer = observer, MemoryQuotaBytes = 1 << 30 });
+        cluster.RunUntilLeader();
+        (TestNode down, TestNode up) = (cluster.Followers[0], cluster.Followers[1]);
+        down.Kill();
+        observer.RoundTrips.Clear();
+
+        cluster.Run(3000);
+
+        Assert.Equal(Enumerable.Repeat($"n{up.Id.Value}", 3), observer.RoundTrips);
+        Assert.Equal([$"n{down.Id.Value}"], observer.SendFailures.Distinct());
+    }
+
+    [Fact]
     public void Tuning_SnapshotInstalled_CollectsOnce()
     {
         RecordingTuning tuning = new();
@@ -68,21 +84,6 @@ public sealed class HookTests
         cluster.Machines[0].Start(tuning);
 
         Assert.Equal(0, await tuning.FirstSample.Task.WaitAsync(TimeSpan.FromSeconds(30)));
-    }
-
-    private sealed class RecordingObserver : INodeObserver
-    {
-        public List<TimeSpan> Syncs { get; } = [];
-
-        public List<TimeSpan> Commits { get; } = [];
-
-        public List<TimeSpan> Applies { get; } = [];
-
-        public void LogSynced(TimeSpan duration) => Syncs.Add(duration);
-
-        public void Committed(TimeSpan duration) => Commits.Add(duration);
-
-        public void Applied(TimeSpan duration) => Applies.Add(duration);
     }
 
     private sealed class RecordingTuning : IProcessTuning

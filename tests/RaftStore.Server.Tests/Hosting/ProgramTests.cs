@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using System.Text.Json.Nodes;
 using RaftStore.Server.Tests.Support;
 
 namespace RaftStore.Server.Tests.Hosting;
@@ -47,6 +48,22 @@ public sealed class ProgramTests : IDisposable
         Assert.Equal(2, exitCode);
         Assert.Contains($"127.0.0.1:{port}", Assert.Single(errors.TrimEnd().Split('\n')), StringComparison.Ordinal);
         Assert.False(Directory.Exists(Data));
+    }
+
+    [Fact]
+    public async Task Start_JsonLogAndPortInUse_WritesOnlyJsonUpToTheFatalError()
+    {
+        using TcpListener taken = new(IPAddress.Loopback, 0);
+        taken.Start();
+        using RaftStoreProcess process = RaftStoreProcess.Start("--data", Data, "--listen", $"http://{taken.LocalEndpoint}", "--log-format", "json");
+
+        Assert.Equal(2, await process.ExitAsync());
+
+        JsonNode[] lines = [.. (process.Output + process.Errors).TrimEnd().Split('\n').Select(line => JsonNode.Parse(line)!)];
+        Assert.All(lines, line => Assert.Matches(@"^\d{4}-\d\d-\d\dT[\d:.]{12}Z$", (string?)line["Timestamp"]));
+        Assert.Equal((1000, Data), ((int)lines[0]["EventId"]!, (string?)lines[0]["State"]!["DataPath"]));
+        Assert.Equal("Critical", (string?)lines[^1]["LogLevel"]);
+        Assert.Contains($"{taken.LocalEndpoint}", (string?)lines[^1]["Message"], StringComparison.Ordinal);
     }
 
     [Fact]

@@ -26,6 +26,9 @@ public sealed class ServerTelemetryTests(OneNode node)
             await TestServer.UntilAsync(() => called.HasMetricAsync(line), line);
         }
 
+        const string Labels = "grpc_type=\"unary\",grpc_service=\"etcdserverpb.KV\",grpc_method=\"Put\"";
+        Assert.True(await called.HasMetricAsync($"grpc_server_handled_total{{{Labels},grpc_code=\"OK\"}} 1"));
+        Assert.True(await called.HasMetricAsync("etcd_server_leader_changes_seen_total 1"));
         Assert.True(await idle.HasMetricAsync("raftstore_grpc_requests_total 0"));
     }
 
@@ -48,7 +51,7 @@ public sealed class ServerTelemetryTests(OneNode node)
         {
             ShouldListenTo = source => source.Name == RequestTelemetry.SourceName,
             Sample = (ref ActivityCreationOptions<ActivityContext> span) => span.Parent.TraceId == trace ? ActivitySamplingResult.AllData : default,
-            ActivityStopped = span => stopped.TrySetResult(span),
+            ActivityStopped = span => _ = span.Kind == ActivityKind.Server && stopped.TrySetResult(span),
         };
         ActivitySource.AddActivityListener(listener);
 
@@ -56,7 +59,9 @@ public sealed class ServerTelemetryTests(OneNode node)
         Activity activity = await stopped.Task.WaitAsync(TimeSpan.FromMinutes(1));
 
         Assert.Equal(("GET /v1/kv/{**key}", parent), (activity.DisplayName, activity.ParentSpanId));
-        Assert.Equal([new("raftstore.node", "solo"), new KeyValuePair<string, object?>("http.response.status_code", 404)], activity.TagObjects);
+        Assert.Equal(
+            ["raftstore.node=solo", "http.request.method=GET", "http.route=/v1/kv/{**key}", "http.response.status_code=404"],
+            activity.TagObjects.Select(tag => $"{tag.Key}={tag.Value}"));
     }
 
     [Fact]
@@ -70,7 +75,7 @@ public sealed class ServerTelemetryTests(OneNode node)
             <!-- Generated from the server's instruments. To rewrite it, run the tests of RaftStore.Server with RAFTSTORE_UPDATE_REFERENCE=1. -->
 
             `GET /metrics` returns these in the Prometheus text format. A program that embeds the server can also listen to the meter
-            `{RequestTelemetry.SourceName}`, and to the activity source of the same name, which has a span for each request.
+            `{RequestTelemetry.SourceName}`, and to the activity source of the same name, which has the [spans](../monitoring.md#traces).
 
             Metrics that describe the Raft group have the label `group`. It is always `0`. They are missing until the node is a member of a cluster, and
             those of the store are also missing while it loads a snapshot.

@@ -17,6 +17,9 @@ internal sealed class EtcdMethodMapper(EtcdInterceptor interceptor, JsonGateway 
 
     private readonly List<EtcdMethod> _methods = [];
 
+    /// <summary>The methods that have been added.</summary>
+    public IEnumerable<IMethod> Methods => _methods.Select(method => method.Method);
+
     /// <summary>Adds a method with one request and one response.</summary>
     /// <param name="jsonPaths">The method's paths in the JSON gateway, without the version prefix.</param>
     /// <remarks>Mapped as a one-message stream, which has the same wire format but lets the handler wait until the client has read the response.</remarks>

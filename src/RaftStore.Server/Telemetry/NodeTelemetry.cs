@@ -1,11 +1,12 @@
+using System.Diagnostics;
 using System.Diagnostics.Metrics;
 using RaftStore.Node;
 using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Telemetry;
 
-/// <summary>Histograms of the three stages of a write. The node calls this on its event loop.</summary>
-internal sealed class NodeLatencyMetrics(Meter meter) : INodeObserver
+/// <summary>The instruments for the stages of a write, and for the peers. The node calls this on its event loop.</summary>
+internal sealed class NodeTelemetry(Meter meter) : INodeObserver
 {
     private readonly Histogram<double> _sync = Create(meter, "raftstore_log_sync_duration_seconds", "Time to write a batch to the log and sync it.");
 
@@ -15,6 +16,15 @@ internal sealed class NodeLatencyMetrics(Meter meter) : INodeObserver
     private readonly Histogram<double> _apply =
         Create(meter, "raftstore_raft_apply_duration_seconds", "Time to apply a group of committed batches to the state machine.");
 
+    private readonly Histogram<double> _roundTrip = Create(
+        meter, "raftstore_peer_round_trip_duration_seconds", "Round-trip time to a `peer`, including its event loop. A leader polls each voter every second.");
+
+    private readonly Counter<long> _sendFailures = meter.CreateCounter<long>(
+        "raftstore_peer_send_failures_total", description: "Frames not sent to a `peer` because its connection was down or its queue was full.");
+
+    /// <inheritdoc/>
+    public ActivitySource Tracing => RequestTelemetry.Source;
+
     /// <inheritdoc/>
     public void LogSynced(TimeSpan duration) => _sync.Record(duration.TotalSeconds);
 
@@ -23,6 +33,12 @@ internal sealed class NodeLatencyMetrics(Meter meter) : INodeObserver
 
     /// <inheritdoc/>
     public void Applied(TimeSpan duration) => _apply.Record(duration.TotalSeconds);
+
+    /// <inheritdoc/>
+    public void PeerResponded(string peer, TimeSpan roundTrip) => _roundTrip.Record(roundTrip.TotalSeconds, new KeyValuePair<string, object?>("peer", peer));
+
+    /// <inheritdoc/>
+    public void PeerSendFailed(string peer) => _sendFailures.Add(1, new KeyValuePair<string, object?>("peer", peer));
 
     private static Histogram<double> Create(Meter meter, string name, string help) =>
         meter.CreateHistogram(name, "s", help, advice: RequestTelemetry.LatencyBuckets);

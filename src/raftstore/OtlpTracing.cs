@@ -1,0 +1,115 @@
+using System.Diagnostics;
+using OpenTelemetry;
+using OpenTelemetry.Exporter;
+using OpenTelemetry.Resources;
+using OpenTelemetry.Trace;
+using RaftStore.Cluster.Limits;
+using RaftStore.Cluster.Settings;
+using RaftStore.Server.Middleware;
+using RaftStore.Services.Status;
+
+namespace RaftStore.Daemon;
+
+/// <summary>Sends the server's spans to an OpenTelemetry collector. Without an endpoint, the SDK is never started.</summary>
+internal static class OtlpTracing
+{
+    private const string Grpc = "grpc";
+    private const string Http = "http/protobuf";
+    private const int GrpcPort = 4317;
+
+    /// <summary>Starts tracing, if it is configured. Disposing of the result sends the remaining spans, and waits 5 seconds at most.</summary>
+    /// <param name="environment">Reads an environment variable.</param>
+    /// <returns>Null if tracing is off.</returns>
+    /// <exception cref="SettingsException">The endpoint or the protocol is invalid.</exception>
+    public static IDisposable? Start(ServerSettings settings, Func<string, string?> environment, ILoggerFactory loggers) =>
+        FindCollector(settings, environment) is { } collector ? StartSdk(settings.Name, collector, environment, loggers.CreateLogger("RaftStore.Host")) : null;
+
+    /// <summary>Finds the collector. The flag overrides the variables for traces, which override the variables for all signals.</summary>
+    /// <returns>Null if tracing is off.</returns>
+    /// <exception cref="SettingsException">The endpoint or the protocol is invalid.</exception>
+    internal static Collector? FindCollector(ServerSettings settings, Func<string, string?> environment)
+    {
+        (string Source, string Text)? given = settings.OtlpEndpoint is { } flag ? (settings.Flags.SourceOf("otlp-endpoint"), flag)
+            : environment("OTEL_TRACES_EXPORTER") == "none" ? null : Variable("ENDPOINT", environment);
+        if (given is not var (source, text))
+        {
+            return null;
+        }
+
+        if (!Uri.TryCreate(text, UriKind.Absolute, out Uri? url) || url.Scheme is not ("http" or "https"))
+        {
+            throw new SettingsException($"{source} '{text}' is not a collector's URL: use http://HOST:PORT or https://HOST:PORT.");
+        }
+
+        string protocol = Variable("PROTOCOL", environment) switch
+        {
+            null => url.Port == GrpcPort ? Grpc : Http,
+            (_, Grpc or Http) and var (_, known) => known,
+            var (variable, unknown) => throw new SettingsException($"{variable} '{unknown}' must be {Grpc} or {Http}."),
+        };
+
+        // As OTLP specifies, only the variable for traces holds a complete URL.
+        bool isComplete = protocol == Grpc || source == "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT";
+        return new Collector(isComplete ? url : new UriBuilder(url) { Path = url.AbsolutePath.TrimEnd('/') + "/v1/traces" }.Uri, protocol);
+    }
+
+    private static (string Source, string Text)? Variable(string suffix, Func<string, string?> environment)
+    {
+        foreach (string name in (string[])[$"OTEL_EXPORTER_OTLP_TRACES_{suffix}", $"OTEL_EXPORTER_OTLP_{suffix}"])
+        {
+            if (environment(name) is { Length: > 0 } text)
+            {
+                return (name, text);
+            }
+        }
+
+        return null;
+    }
+
+    [System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1859", Justification = "The caller must not load the SDK's types.")]
+    private static IDisposable StartSdk(string node, Collector collector, Func<string, string?> environment, ILogger log)
+    {
+        // The options and the builder read the other OTEL_ variables themselves.
+        OtlpExporterOptions options = new()
+        {
+            Endpoint = collector.Url,
+            Protocol = collector.Protocol == Grpc ? OtlpExportProtocol.Grpc : OtlpExportProtocol.HttpProtobuf,
+            Headers = Variable("HEADERS", environment)?.Text,
+        };
+        BatchExportActivityProcessorOptions batch = new();
+        ConsoleLog.Tracing(log, collector.Origin, collector.Protocol);
+        return Sdk.CreateTracerProviderBuilder()
+            .AddSource(RequestTelemetry.SourceName)
+            .ConfigureResource(resource => resource
+                .AddService("raftstore", serviceVersion: ServerVersion.Text, serviceInstanceId: node).AddEnvironmentVariableDetector())
+            .AddProcessor(new BatchActivityExportProcessor(
+                new LoggingExporter(options, collector, log),
+                batch.MaxQueueSize, batch.ScheduledDelayMilliseconds, batch.ExporterTimeoutMilliseconds, batch.MaxExportBatchSize))
+            .Build();
+    }
+
+    /// <summary>Where to send spans.</summary>
+    /// <param name="Protocol"><c>grpc</c> or <c>http/protobuf</c>.</param>
+    internal sealed record Collector(Uri Url, string Protocol)
+    {
+        /// <summary>The part of the URL that cannot hold a secret.</summary>
+        public string Origin => $"{Url.Scheme}://{Url.Authority}";
+    }
+
+    /// <summary>Logs failed exports once a minute. The SDK reports them only to an event source, which the native build does not have.</summary>
+    private sealed class LoggingExporter(OtlpExporterOptions options, Collector collector, ILogger log) : OtlpTraceExporter(options)
+    {
+        private readonly LogThrottle _throttle = new(intervalMs: 60_000);
+
+        public override ExportResult Export(in Batch<Activity> activityBatch)
+        {
+            ExportResult result = base.Export(activityBatch);
+            if (result == ExportResult.Failure && _throttle.TryPass(Environment.TickCount64, out _))
+            {
+                ConsoleLog.ExportFailed(log, collector.Origin, collector.Protocol);
+            }
+
+            return result;
+        }
+    }
+}
