@@ -5,6 +5,8 @@
 #   scripts/integration.sh [SUITE...]
 #
 #   Dashboard     the dashboard in Chromium; SCREENSHOTS=DIR saves its pages
+#   Backups       backups to SeaweedFS and rclone, from conda-forge: restores,
+#                 and targets that hang, die or fill up
 #   Differential  random calls to etcd and to RaftStore must get equal responses;
 #                 SEED=N and SEQUENCES=N choose them
 #   Kubernetes    kubeadm's checks, kube-apiserver and the controller manager
@@ -90,6 +92,15 @@ if [[ $* == *Dashboard* ]] && ! has chromium; then
   { [[ $(id -u) == 0 ]] && has apt-get; } || die 1 "Install Chromium, and put it on the PATH as chromium."
   say "Installing Chromium …"
   apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends chromium fonts-inter >/dev/null
+fi
+
+if [[ $* == *Backups* ]]; then
+  PATH=$PATH:$tools/s3/bin
+  if ! { has weed && has rclone; }; then
+    has micromamba || die 1 "Install micromamba (https://mamba.readthedocs.io), or put SeaweedFS's weed and rclone on the PATH."
+    say "Installing SeaweedFS and rclone …"
+    micromamba create -q -y -p "$tools/s3" -c conda-forge seaweedfs=4.18 rclone=1.73.3
+  fi
 fi
 
 require_dotnet

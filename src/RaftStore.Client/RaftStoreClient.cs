@@ -295,6 +295,15 @@ public sealed class RaftStoreClient : IDisposable
         return _runner.DownloadAsync(target, stream, progress, cancellationToken);
     }
 
+    /// <summary>Gets the state of the automatic backups. The request goes to the leader first, because the leader writes the backups.</summary>
+    /// <param name="endpoint">The node to query; null if any node may respond.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    public async Task<BackupStatus> BackupsAsync(Uri? endpoint = null, CancellationToken cancellationToken = default)
+    {
+        var call = new ApiRequest { Method = HttpMethod.Get, Target = "/v1/backups", PrefersLeader = true, OnlyEndpoint = endpoint };
+        return (await _runner.RunAsync(call, cancellationToken)).Read(ApiJson.Default.BackupStatus);
+    }
+
     /// <summary>Reads the cluster's settings.</summary>
     public async Task<ClusterSettings> SettingsAsync(ReadConsistency consistency = ReadConsistency.Linearizable, CancellationToken cancellationToken = default)
     {

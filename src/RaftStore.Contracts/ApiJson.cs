@@ -49,6 +49,7 @@ namespace RaftStore.Contracts;
 [JsonSerializable(typeof(TransferLeadershipResponse))]
 [JsonSerializable(typeof(NodeStatus))]
 [JsonSerializable(typeof(StartupStatus))]
+[JsonSerializable(typeof(BackupStatus))]
 [JsonSerializable(typeof(FaultsRequest))]
 [JsonSerializable(typeof(NodeFaults))]
 public sealed partial class ApiJson : JsonSerializerContext;

@@ -4,6 +4,7 @@ using RaftStore.Cluster.Hosting;
 using RaftStore.Cluster.Tls;
 using RaftStore.Node;
 using RaftStore.Server.Hosting;
+using RaftStore.Services.Backup;
 using RaftStore.Services.Limits;
 using RaftStore.Storage.Files;
 
@@ -186,7 +187,9 @@ public sealed class RaftStoreServer : IAsyncDisposable
         try
         {
             NodeQuota quota = Services.GetRequiredService<NodeQuota>();
+            BackupScheduler? backups = Services.GetService<BackupScheduler>();
             await _node.CatchUpAsync(Stopping);
+            backups?.Start();
             await quota.RunAsync(Stopping);
         }
         catch (OperationCanceledException) when (Stopping.IsCancellationRequested)
@@ -222,6 +225,7 @@ public sealed class RaftStoreServer : IAsyncDisposable
         Task transfer = hasFailed ? Task.CompletedTask : _host.TransferLeadershipAsync();
         await _app.StopAsync(new CancellationToken(canceled: hasFailed));
         await transfer.WaitAsync(StopTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await (Services.GetService<BackupScheduler>()?.StopAsync(isUrgent: hasFailed) ?? Task.CompletedTask);
         await _host.StopAsync(StopTimeout);
         await _app.DisposeAsync();
     }

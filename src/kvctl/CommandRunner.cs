@@ -1,5 +1,6 @@
 using RaftStore.Kvctl.Admin;
 using RaftStore.Kvctl.Auth;
+using RaftStore.Kvctl.Backups;
 using RaftStore.Kvctl.Bench;
 using RaftStore.Kvctl.Chaos;
 using RaftStore.Kvctl.Check;
@@ -50,6 +51,7 @@ internal static class CommandRunner
         TokenCommand.Create(),
         TlsCommand.Create(),
         SnapshotCommand.Create(),
+        BackupCommand.Create(),
         MemberCommand.Create(),
         MemberCommand.CreateTransfer(),
         SettingsCommand.Create(),

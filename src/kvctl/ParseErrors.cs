@@ -15,7 +15,6 @@ internal static class ParseErrors
         ["scan"] = "list",
         ["keys"] = "list",
         ["cat"] = "get",
-        ["backup"] = "snapshot save",
         ["restore"] = "snapshot restore",
         ["config"] = "settings",
         ["alarm"] = "status",

@@ -140,6 +140,10 @@ public sealed class KvReader : IDisposable
         return true;
     }
 
+    /// <summary>Opens a reader of the same view that keeps only the changes after a revision in memory, or from <see cref="FirstChange"/> if that is later.
+    /// Use the new reader only to list changes.</summary>
+    public KvReader KeepChangesAfter(long revision) => new(View, Kind, Math.Max(FirstChange, revision + 1));
+
     /// <summary>Every key, ordered by mod revision. The keys are copied and sorted once; the values are read during enumeration.</summary>
     public IEnumerable<KvItem> ItemsByRevision()
     {
@@ -189,7 +193,8 @@ public sealed class KvReader : IDisposable
         return had;
     }
 
-    private long FindFirstChange(long revision)
+    /// <summary>The position in the event log of the first change after a revision.</summary>
+    internal long FindFirstChange(long revision)
     {
         View.Demand(KeyRange.From(default));
         ArgumentOutOfRangeException.ThrowIfLessThan(revision + 1, FirstChange);

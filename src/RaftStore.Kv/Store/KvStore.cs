@@ -101,6 +101,9 @@ public sealed class KvStore : IDisposable
     /// <summary>The work done since this store was created: entries applied, and versions written or dropped. Apply thread only.</summary>
     public long Steps => _state.Steps;
 
+    /// <summary>The state, for a replay of archived changes into a store that is not in use.</summary>
+    internal KvState State => _state;
+
     /// <summary>Creates a store from a loaded snapshot. The new store's state is already published.</summary>
     /// <exception cref="FormatException">The snapshot is incomplete, or does not match its own state hash.</exception>
     public static KvStore FromSnapshot(KvSnapshotLoader loader) => new(loader.Complete());

@@ -35,6 +35,9 @@ internal sealed class AuthTable : Table
         Current = new AuthView(Current.Revision + 1, isEnabled, content, _sum);
     }
 
+    /// <summary>Replaces the table's contents.</summary>
+    internal void CopyFrom(AuthTable other) => (Current, _sum, _storedBytes) = (other.Current, other._sum, other._storedBytes);
+
     internal override bool TryRestore(ReadOnlySpan<byte> record)
     {
         if (Current.Revision == 0)

@@ -14,7 +14,15 @@ public sealed record BackupFile(ClusterId Cluster, SnapshotMetadata Metadata, Kv
     /// <exception cref="StorageIoException">The file cannot be read.</exception>
     public static BackupFile Check(IFileSystem files, string path)
     {
-        (SnapshotFileReader reader, KvSnapshotInfo facts) = Read(files, path, new KvSnapshotLoader(checksOnly: true), loader => loader.Check());
+        using SnapshotFileReader reader = SnapshotFileReader.OpenBackup(files.Open(path, FileOpenMode.Read), path);
+        return Check(reader, path, progress: null);
+    }
+
+    /// <inheritdoc cref="Check(IFileSystem, string)"/>
+    /// <param name="progress">Receives the length of each block that was read.</param>
+    public static BackupFile Check(SnapshotFileReader reader, string path, Action<int>? progress)
+    {
+        KvSnapshotInfo facts = Read(reader, path, progress, new KvSnapshotLoader(checksOnly: true), loader => loader.Check());
         if (facts.AppliedIndex != reader.Metadata.LastIncluded.Index || facts.ClusterTimeMs != reader.Metadata.ClusterTimeMs)
         {
             throw new DataDirectoryException(path, -1,
@@ -27,19 +35,28 @@ public sealed record BackupFile(ClusterId Cluster, SnapshotMetadata Metadata, Kv
     /// <summary>Loads the store from the file.</summary>
     /// <exception cref="DataDirectoryException">The file is damaged; the message has the offset.</exception>
     /// <exception cref="StorageIoException">The file cannot be read.</exception>
-    public static KvStore Load(IFileSystem files, string path) => Read(files, path, new KvSnapshotLoader(), KvStore.FromSnapshot).Result;
+    public static KvStore Load(IFileSystem files, string path)
+    {
+        using SnapshotFileReader reader = SnapshotFileReader.OpenBackup(files.Open(path, FileOpenMode.Read), path);
+        return Load(reader, path, progress: null);
+    }
 
-    private static (SnapshotFileReader Reader, T Result) Read<T>(IFileSystem files, string path, KvSnapshotLoader loader, Func<KvSnapshotLoader, T> complete)
+    /// <inheritdoc cref="Load(IFileSystem, string)"/>
+    /// <param name="progress">Receives the length of each block that was read.</param>
+    public static KvStore Load(SnapshotFileReader reader, string path, Action<int>? progress) =>
+        Read(reader, path, progress, new KvSnapshotLoader(), KvStore.FromSnapshot);
+
+    private static T Read<T>(SnapshotFileReader reader, string path, Action<int>? progress, KvSnapshotLoader loader, Func<KvSnapshotLoader, T> complete)
     {
         try
         {
-            using SnapshotFileReader reader = SnapshotFileReader.OpenBackup(files, path);
             for (ReadOnlyMemory<byte> block = reader.ReadBlock(); !block.IsEmpty; block = reader.ReadBlock())
             {
                 loader.Add(block.Span);
+                progress?.Invoke(block.Length);
             }
 
-            return (reader, complete(loader));
+            return complete(loader);
         }
         catch (FormatException exception)
         {

@@ -92,6 +92,11 @@ internal static class ServerApp
         services.AddSingleton<MemberService>();
         services.AddSingleton<AuthService>();
         services.AddSingleton<BackupService>();
+        if (settings.BackupTarget is not null)
+        {
+            services.AddSingleton<BackupScheduler>();
+        }
+
         if (settings.Audit is { } audit)
         {
             services.AddSingleton(_ => new AuditLog(audit, settings.Name, loggers.CreateLogger("RaftStore.Audit")));

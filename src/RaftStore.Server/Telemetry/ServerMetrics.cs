@@ -4,14 +4,17 @@ using RaftStore.Cluster.Hosting;
 using RaftStore.Server.Connections;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Audit;
+using RaftStore.Services.Backup;
 using RaftStore.Services.Memory;
 
 namespace RaftStore.Server.Telemetry;
 
 /// <summary>The observable instruments, read at each scrape. To add one, add a line here, and regenerate <c>docs/reference/metrics.md</c>.</summary>
 /// <param name="audit">Null without <c>--audit-log</c>.</param>
+/// <param name="backups">Null without <c>--backup-to</c>.</param>
 internal sealed class ServerMetrics(
-    Meter meter, NodeService node, MemoryService memory, BodyReader bodies, ClientConnections connections, ServerSettings settings, AuditLog? audit = null)
+    Meter meter, NodeService node, MemoryService memory, BodyReader bodies, ClientConnections connections, ServerSettings settings, AuditLog? audit = null,
+    BackupScheduler? backups = null)
 {
     public void Declare()
     {
@@ -19,6 +22,7 @@ internal sealed class ServerMetrics(
         DeclareWork();
         DeclareStore();
         DeclareServer();
+        DeclareBackups();
         DeclareProcess();
     }
 
@@ -119,6 +123,18 @@ internal sealed class ServerMetrics(
         Add("raftstore_peer_frames_refused_total", "Peer connections closed because of malformed frames.", () => node.PeerCounters.FramesRefused);
         Add("raftstore_peer_handshakes_refused_total", "Peer connections closed because the other side was not the expected node.",
             () => node.PeerCounters.HandshakesRefused);
+    }
+
+    private void DeclareBackups()
+    {
+        Add("raftstore_backup_last_success_timestamp_seconds",
+            "When the newest verified backup was taken, in seconds since 1970; 0 if there is none. Only with --backup-to.",
+            () => backups is null ? null : ((backups.LastSuccess ?? DateTime.UnixEpoch) - DateTime.UnixEpoch).TotalSeconds);
+        Add("raftstore_backup_interval_seconds", "The time between two full backups. Only with --backup-to.",
+            () => backups is null ? null : settings.BackupIntervalMs / 1e3);
+        Add("raftstore_backup_failing", "1 while this node cannot use the backup target, or cannot archive changes. Only with --backup-to.",
+            () => backups is null ? null : Flag(backups.Error is not null));
+        Add("raftstore_backup_archived_revision", "The newest revision that can be restored. Only with --backup-to.", () => backups?.ArchivedRevision);
     }
 
     private void DeclareProcess()

@@ -59,8 +59,8 @@ public interface IFileSystem
     IDisposable? TryLock(string path);
 }
 
-/// <summary>An open file. Not thread-safe.</summary>
-public interface IFile : IDisposable
+/// <summary>Bytes that can be read at any offset: a file, or a backup on another server. Not thread-safe.</summary>
+public interface IReadableFile : IDisposable
 {
     /// <summary>The file's current length, including unsynced writes.</summary>
     long LengthBytes { get; }
@@ -68,7 +68,11 @@ public interface IFile : IDisposable
     /// <summary>Fills <paramref name="target"/> from <paramref name="offsetBytes"/> onwards, up to the end of the file.</summary>
     /// <returns>The number of bytes read; fewer than requested only at the end of the file.</returns>
     int Read(long offsetBytes, Span<byte> target);
+}
 
+/// <summary>An open file. Not thread-safe.</summary>
+public interface IFile : IReadableFile
+{
     /// <summary>Writes all of <paramref name="source"/>, extending the file if necessary. Not durable before <see cref="DataSync"/>.</summary>
     void Write(long offsetBytes, ReadOnlySpan<byte> source);
 

@@ -47,7 +47,7 @@ public static class EmbeddedSnapshot
     }
 
     /// <summary>Finds the snapshot's byte range in a file. The range is the whole file, except in a backup from <c>etcdctl snapshot save</c>.</summary>
-    internal static (long Start, long End) Find(IFile file)
+    internal static (long Start, long End) Find(IReadableFile file)
     {
         Span<byte> end = stackalloc byte[EndBytes];
         long endAt = file.LengthBytes - SnapshotFormat.HashBytes - EndBytes;

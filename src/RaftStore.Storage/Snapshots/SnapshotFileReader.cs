@@ -8,7 +8,7 @@ namespace RaftStore.Storage.Snapshots;
 /// <summary>Reads a snapshot's content from start to end. Not thread-safe.</summary>
 public sealed class SnapshotFileReader : IDisposable
 {
-    private readonly IFile _file;
+    private readonly IReadableFile _file;
     private readonly string _path;
     private readonly Action? _onClose;
     private readonly Action? _onVerified;
@@ -28,7 +28,7 @@ public sealed class SnapshotFileReader : IDisposable
     /// <param name="cluster">The cluster that the snapshot must belong to; null for any.</param>
     /// <param name="onClose">Called once, when the file is closed.</param>
     /// <param name="onVerified">Called after the whole file has been read and its checksums match.</param>
-    internal SnapshotFileReader(IFile file, string path, ClusterId? cluster, Action? onClose = null, Action? onVerified = null)
+    internal SnapshotFileReader(IReadableFile file, string path, ClusterId? cluster, Action? onClose = null, Action? onVerified = null)
     {
         _file = file;
         _path = path;
@@ -58,9 +58,11 @@ public sealed class SnapshotFileReader : IDisposable
     public ClusterId Cluster { get; }
 
     /// <summary>Opens a backup: a snapshot file outside any data directory.</summary>
+    /// <param name="file">The reader takes ownership of the file, even if this method throws.</param>
+    /// <param name="path">The file's path, for messages.</param>
     /// <exception cref="DataDirectoryException">The file's header or trailer is damaged.</exception>
     /// <exception cref="StorageIoException">The file cannot be read.</exception>
-    public static SnapshotFileReader OpenBackup(IFileSystem files, string path) => new(files.Open(path, FileOpenMode.Read), path, cluster: null);
+    public static SnapshotFileReader OpenBackup(IReadableFile file, string path) => new(file, path, cluster: null);
 
     /// <summary>Reads and verifies the next block of content. At the end, verifies the whole file's checksum and returns an empty block. The returned memory is
     /// valid until the next call of any method.</summary>

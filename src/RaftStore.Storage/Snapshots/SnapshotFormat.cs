@@ -94,7 +94,7 @@ internal static class SnapshotFormat
     /// <param name="headerCrc">The header's checksum, which seeds the checksum of the first block.</param>
     /// <exception cref="DataDirectoryException">The header is damaged, belongs to another cluster, or has a newer format.</exception>
     internal static SnapshotMetadata ReadHeader(
-        IFile file, long offset, string path, ClusterId? expected, out ClusterId cluster, out int headerBytes, out uint headerCrc)
+        IReadableFile file, long offset, string path, ClusterId? expected, out ClusterId cluster, out int headerBytes, out uint headerCrc)
     {
         cluster = ClusterId.None;
         Span<byte> start = stackalloc byte[FixedHeaderBytes];
@@ -161,7 +161,7 @@ internal static class SnapshotFormat
     /// <summary>Reads the trailer from the end of a file, and validates the trailer and the lengths in it.</summary>
     /// <param name="hash">Receives the checksum of everything before the trailer.</param>
     /// <exception cref="DataDirectoryException">The trailer is damaged, or does not match the file's length.</exception>
-    internal static (long BlockCount, long ContentBytes) ReadTrailer(IFile file, long end, string path, long headerEnd, Span<byte> hash)
+    internal static (long BlockCount, long ContentBytes) ReadTrailer(IReadableFile file, long end, string path, long headerEnd, Span<byte> hash)
     {
         long offset = end - TrailerBytes;
         Span<byte> trailer = stackalloc byte[TrailerBytes];

@@ -18,6 +18,33 @@ internal static class SnapshotCommand
             CreateRestore(),
         };
 
+    /// <summary>Adds the options that describe a restored cluster's only member.</summary>
+    /// <returns>A function that reads those options.</returns>
+    public static Func<ParseResult, RestoreTarget> AddRestoreOptions(Command command)
+    {
+        var data = new Option<string>("--data")
+        {
+            Description = "The data directory to create. It must be empty or not exist.",
+            HelpName = "DIR",
+            Required = true
+        };
+        var name = new Option<string>("--name")
+        {
+            Description = "The name of the new cluster's only member.",
+            HelpName = "NAME",
+            DefaultValueFactory = _ => DefaultName
+        };
+        var peer = new Option<string>("--peer")
+        {
+            Description = "The address that later members will dial.",
+            HelpName = "HOST:PORT",
+            DefaultValueFactory = _ => DefaultPeer
+        };
+        var bump = new Option<long?>("--bump-revision") { Description = Node.Recovery.NewCluster.BumpHelp, HelpName = "N" };
+        Array.ForEach<Option>([data, name, peer, bump], command.Add);
+        return parsed => new RestoreTarget(parsed.GetValue(data)!, parsed.GetValue(name)!, parsed.GetValue(peer)!, parsed.GetValue(bump));
+    }
+
     private static Command CreateSave()
     {
         Argument<string> file = File("The file to write. An older one is replaced only after the new one is complete and verified.");
@@ -40,35 +67,12 @@ internal static class SnapshotCommand
     private static Command CreateRestore()
     {
         Argument<string> file = File("The snapshot.");
-        var data = new Option<string>("--data")
-        {
-            Description = "The data directory to create. It must be empty or not exist.",
-            HelpName = "DIR",
-            Required = true
-        };
-        var name = new Option<string>("--name")
-        {
-            Description = "The name of the new cluster's only member.",
-            HelpName = "NAME",
-            DefaultValueFactory = _ => DefaultName
-        };
-        var peer = new Option<string>("--peer")
-        {
-            Description = "The address that later members will dial.",
-            HelpName = "HOST:PORT",
-            DefaultValueFactory = _ => DefaultPeer
-        };
-        var bump = new Option<long?>("--bump-revision") { Description = Node.Recovery.NewCluster.BumpHelp, HelpName = "N" };
         var command = new Command("restore",
             "Creates a new cluster of one member, with a new id, from a snapshot. No running node is needed. Then start it: raftstore --name NAME "
-            + "--data DIR")
-        {
-            file, data, name, peer, bump,
-        };
-        command.SetAction(isWrite: false, (session, _) => Task.FromResult(SnapshotFiles.Restore(
-            session,
-            session.Parsed.GetValue(file)!,
-            new RestoreTarget(session.Parsed.GetValue(data)!, session.Parsed.GetValue(name)!, session.Parsed.GetValue(peer)!, session.Parsed.GetValue(bump)))));
+            + "--data DIR") { file };
+        Func<ParseResult, RestoreTarget> target = AddRestoreOptions(command);
+        command.SetAction(isWrite: false, (session, _) =>
+            Task.FromResult(SnapshotFiles.Restore(session, session.Parsed.GetValue(file)!, target(session.Parsed))));
         return command;
     }
 

@@ -1,7 +1,10 @@
+using RaftStore.Kv.Reads;
+using RaftStore.Kv.Store;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Recovery;
+using RaftStore.Raft;
 using RaftStore.Raft.Membership;
 using RaftStore.Storage.Files;
 using RaftStore.Storage.Snapshots;
@@ -34,22 +37,36 @@ internal static class SnapshotFiles
     {
         Check(target);
         return WithFile(session, file, backup =>
+            CreateCluster(session, target, backup.Cluster, backup.Metadata.LastIncluded, backup.Facts.Revision, BackupFile.Load(LocalDisk.Open(), file)));
+    }
+
+    /// <summary>Writes the data directory of a new cluster, and prints how to start it.</summary>
+    /// <param name="from">The cluster that the store comes from.</param>
+    /// <param name="last">That cluster's last known entry.</param>
+    /// <param name="lastRevision">That cluster's last known revision, which may be later than the store's.</param>
+    /// <param name="store">The state. Do not use it afterwards.</param>
+    public static int CreateCluster(Session session, RestoreTarget target, ClusterId from, EntryId last, long lastRevision, KvStore store)
+    {
+        KvView restored = store.Current;
+        long nowMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
+        NewCluster plan = NewCluster.Create(target.Name, target.Peer, (last.Index, lastRevision), nowMs, target.Bump)
+            ?? throw new UsageException($"{HistoryFork.TooHigh} Give a smaller --bump-revision");
+        try
         {
-            long nowMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
-            NewCluster plan = NewCluster.Create(target.Name, target.Peer, (backup.Metadata.LastIncluded.Index, backup.Facts.Revision), nowMs, target.Bump)
-                ?? throw new UsageException($"{HistoryFork.TooHigh} Give a smaller --bump-revision");
-            IFileSystem files = LocalDisk.Open();
-            try
-            {
-                plan.Write(files, target.Data, BackupFile.Load(files, file), backup.Metadata.LastIncluded.Term);
-                session.Print(session.IsJson ? Json.Write(json => WriteRestored(json, plan, target, backup)) + "\n" : Restored(plan, target, backup));
-                return ExitCode.Ok;
-            }
-            catch (DataDirectoryException refusal) when (refusal.Path != file)
-            {
-                throw new UsageException($"--data {refusal.Message}");
-            }
-        });
+            plan.Write(LocalDisk.Open(), target.Data, store, last.Term);
+        }
+        catch (DataDirectoryException refusal)
+        {
+            throw new UsageException($"--data {refusal.Message}");
+        }
+        catch (StorageIoException failure)
+        {
+            session.Note(failure.Message);
+            return ExitCode.Unavailable;
+        }
+
+        session.Print(session.IsJson ? Json.Write(json => WriteRestored(json, plan, target, from, restored)) + "\n" : Restored(plan, target, from, restored));
+        return ExitCode.Ok;
     }
 
     /// <summary>Writes the JSON members that describe a snapshot.</summary>
@@ -110,7 +127,8 @@ internal static class SnapshotFiles
         }
     }
 
-    private static void Check(RestoreTarget target)
+    /// <exception cref="UsageException">An option is not valid.</exception>
+    public static void Check(RestoreTarget target)
     {
         if (!NodeName.IsValid(target.Name))
         {
@@ -154,22 +172,22 @@ internal static class SnapshotFiles
         return text.Append("every checksum matches\n").ToString();
     }
 
-    private static string Restored(NewCluster plan, RestoreTarget target, BackupFile backup) => string.Create(CultureInfo.InvariantCulture, $"""
-        restored revision {backup.Facts.Revision} of cluster {backup.Cluster}: {Words.Count(backup.Facts.Keys, "key")}
+    private static string Restored(NewCluster plan, RestoreTarget target, ClusterId from, KvView restored) => string.Create(CultureInfo.InvariantCulture, $"""
+        restored revision {restored.Revision} of cluster {from}: {Words.Count(restored.KeyCount, "key")}
         new cluster {plan.Cluster}, its only member {plan.Name}; its revision continues from {plan.Revision}
         all earlier revisions are compacted
         start it:  {plan.StartCommand(target.Data)}
 
         """);
 
-    private static void WriteRestored(Utf8JsonWriter json, NewCluster plan, RestoreTarget target, BackupFile backup)
+    private static void WriteRestored(Utf8JsonWriter json, NewCluster plan, RestoreTarget target, ClusterId from, KvView restored)
     {
         json.WriteString("clusterId", plan.Cluster.ToString());
         json.WriteString("name", plan.Name);
         json.WriteString("data", target.Data);
         json.WriteNumber("revision", plan.Revision);
-        json.WriteString("fromClusterId", backup.Cluster.ToString());
-        json.WriteNumber("fromRevision", backup.Facts.Revision);
-        json.WriteNumber("keys", backup.Facts.Keys);
+        json.WriteString("fromClusterId", from.ToString());
+        json.WriteNumber("fromRevision", restored.Revision);
+        json.WriteNumber("keys", restored.KeyCount);
     }
 }

@@ -143,6 +143,9 @@ internal static class HttpEndpoints
         routes.MapGetAndHead("/v1/snapshot", routes.Create<SnapshotEndpoint>().GetAsync).RequirePermission(RequiredPermission.Snapshot)
             .WithMetricName("snapshot")
             .Describe<Stream>("Download a backup", "consistency");
+        routes.MapGetAndHead("/v1/backups", routes.Create<BackupsEndpoint>().GetAsync).RequirePermission(RequiredPermission.Metrics)
+            .RequireNodeState(RequiredNodeState.Bootstrapped).WithMetricName("backups")
+            .Describe<BackupStatus>("Show the automatic backups");
     }
 
     private static void MapCluster(IEndpointRouteBuilder routes)

@@ -1,0 +1,65 @@
+using System.Text.RegularExpressions;
+
+namespace RaftStore.Backup;
+
+/// <summary>A full backup or a list of archived changes. The file's name holds all these facts, so a listing is enough to plan a restore.</summary>
+/// <remarks>
+/// <code>
+/// CLUSTER/snapshots/REVISION-TIME.snap[.enc-KEY]
+/// CLUSTER/snapshots/REVISION-TIME.snap[.enc-KEY].verified      empty; written after the backup was read back
+/// CLUSTER/changes/REVISION-TIME-after-REVISION.changes[.enc-KEY]
+/// </code>
+/// Within a folder, the names sort by revision, then by time.
+/// </remarks>
+/// <param name="Revision">The last revision in the file.</param>
+/// <param name="Time">When the store had that revision: UTC, in whole milliseconds.</param>
+/// <param name="After">The revision before the first change; null for a full backup.</param>
+/// <param name="KeyId">Identifies the encryption key; null if the file is not encrypted.</param>
+public sealed partial record ArchiveFile(ClusterId Cluster, long Revision, DateTime Time, long? After, string? KeyId)
+{
+    internal const string VerifiedSuffix = ".verified";
+
+    private const string TimeFormat = "yyyyMMdd'T'HHmmss.fff'Z'";
+
+    /// <summary>The file's length in the target.</summary>
+    public long Bytes { get; init; }
+
+    /// <summary>True for a full backup that its writer has read back and verified.</summary>
+    public bool IsVerified { get; init; }
+
+    /// <summary>The file's name, without folders.</summary>
+    public string Name => string.Create(CultureInfo.InvariantCulture, $"{FirstNameOf(Revision)}-{Time.ToString(TimeFormat, CultureInfo.InvariantCulture)}"
+        + $"{(After is null ? ".snap" : $"-after-{After}.changes")}{(KeyId is null ? "" : $".enc-{KeyId}")}");
+
+    /// <summary>The file's path below the target.</summary>
+    public string Path => $"{FolderOf(Cluster, isFull: After is null)}/{Name}";
+
+    [GeneratedRegex(@"^([0-9]{16})-([0-9T.]{19}Z)(?:\.snap|-after-([1-9][0-9]{0,15})\.changes)(?:\.enc-([0-9a-f]{8}))?\z")]
+    private static partial Regex Pattern { get; }
+
+    /// <summary>The wall clock, in whole milliseconds.</summary>
+    public static DateTime Now => DateTime.UnixEpoch.AddMilliseconds(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds());
+
+    /// <summary>A UTC time in milliseconds since 1970.</summary>
+    public static long ToUnixMs(DateTime time) => (time.Ticks - DateTime.UnixEpoch.Ticks) / TimeSpan.TicksPerMillisecond;
+
+    /// <summary>Formats a UTC time as RFC 3339, with milliseconds.</summary>
+    public static string Format(DateTime time) => time.ToString("yyyy-MM-dd'T'HH:mm:ss.fff'Z'", CultureInfo.InvariantCulture);
+
+    internal static string FolderOf(ClusterId cluster, bool isFull) => $"{cluster}/{(isFull ? "snapshots" : "changes")}";
+
+    /// <summary>A name that sorts before all files of this revision, and after all files of earlier revisions.</summary>
+    internal static string FirstNameOf(long revision) => revision.ToString("D16", CultureInfo.InvariantCulture);
+
+    /// <summary>Parses a name; null if the file is not one of ours.</summary>
+    internal static ArchiveFile? Parse(ClusterId cluster, string name, long bytes)
+    {
+        GroupCollection parts = Pattern.Match(name).Groups;
+        return DateTime.TryParseExact(parts[2].Value, TimeFormat, CultureInfo.InvariantCulture, DateTimeStyles.AdjustToUniversal, out DateTime time)
+            ? new ArchiveFile(cluster, Number(1), DateTime.SpecifyKind(time, DateTimeKind.Utc), parts[3].Success ? Number(3) : null,
+                parts[4].Success ? parts[4].Value : null) with { Bytes = bytes }
+            : null;
+
+        long Number(int group) => long.Parse(parts[group].ValueSpan, CultureInfo.InvariantCulture);
+    }
+}

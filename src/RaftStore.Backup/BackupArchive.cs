@@ -1,0 +1,268 @@
+using System.Buffers;
+using RaftStore.Kv.Archive;
+using RaftStore.Kv.Store;
+using RaftStore.Node.Recovery;
+using RaftStore.Raft.Protocol;
+
+namespace RaftStore.Backup;
+
+/// <summary>A store that was rebuilt from a backup and archived changes.</summary>
+/// <param name="Store">The state at the requested point. The caller owns it.</param>
+/// <param name="LastEntry">The last entry of the original cluster that the restore has seen.</param>
+public sealed record RestoredStore(KvStore Store, EntryId LastEntry);
+
+/// <summary>The full backups and archived changes in a directory or in S3. Each cluster has its own folder, named after its id.</summary>
+/// <remarks>Both kinds of file are snapshot files, with their checksums, and optionally encrypted. Every method blocks, and reports failures as
+/// <see cref="BackupException"/>. A callback named <c>progress</c> receives the number of bytes since its last call, and may block. Not thread-safe.</remarks>
+public sealed class BackupArchive : IDisposable
+{
+    private const string S3Scheme = "s3://";
+
+    private readonly BackupTarget _target;
+    private readonly BackupKeys? _keys;
+
+    /// <summary>Validates the arguments and reads the key file. Does not touch the target.</summary>
+    /// <param name="location">A directory, or <c>s3://BUCKET/PREFIX</c>.</param>
+    /// <param name="s3Endpoint">The URL of an S3-compatible server; null for Amazon S3.</param>
+    /// <param name="keyFile">The file with the encryption keys; null for no encryption.</param>
+    /// <param name="cancellation">Cancels all requests to S3.</param>
+    public BackupArchive(string location, string? s3Endpoint, string? keyFile, CancellationToken cancellation)
+    {
+        _keys = keyFile is null ? null : BackupKeys.Load(keyFile);
+        Uri? endpoint = null;
+        if (s3Endpoint is not null && !(Uri.TryCreate(s3Endpoint, UriKind.Absolute, out endpoint) && endpoint.Scheme is "http" or "https"))
+        {
+            throw new BackupException(BackupError.InvalidArgument, $"the S3 endpoint '{s3Endpoint}' is not a URL. Use https://HOST:PORT or http://HOST:PORT");
+        }
+
+        if (location.Length > 0 && !location.Contains(":/", StringComparison.Ordinal) && endpoint is null)
+        {
+            Location = Directory = Path.TrimEndingDirectorySeparator(Path.GetFullPath(location));
+            _target = new DirectoryTarget(Directory, FileSystems.Default);
+        }
+        else if (location.StartsWith(S3Scheme, StringComparison.Ordinal)
+            && location[S3Scheme.Length..].Split('/', StringSplitOptions.RemoveEmptyEntries) is [string bucket, .. string[] folders]
+            && bucket.All(letter => char.IsAsciiLetterOrDigit(letter) || letter is '.' or '-' or '_'))
+        {
+            Location = S3Scheme + string.Join('/', [bucket, .. folders]);
+            _target = new S3Target(bucket, string.Concat(folders.Select(folder => folder + "/")), endpoint, cancellation);
+        }
+        else
+        {
+            throw new BackupException(BackupError.InvalidArgument,
+                $"the target '{location}' must be s3://BUCKET/PREFIX{(endpoint is null ? " or a directory" : ", because an S3 endpoint is given")}");
+        }
+    }
+
+    /// <summary>The target: an absolute path, or <c>s3://BUCKET/PREFIX</c>.</summary>
+    public string Location { get; }
+
+    /// <summary>The target's absolute path; null for S3.</summary>
+    public string? Directory { get; }
+
+    /// <summary>Identifies the key that encrypts new files; null without encryption.</summary>
+    public string? KeyId => _keys?.Id;
+
+    /// <summary>Parses a cluster id of sixteen hexadecimal digits; null if the text is something else.</summary>
+    public static ClusterId? ParseCluster(string text) =>
+        ulong.TryParse(text, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out ulong id) && new ClusterId(id).ToString() == text
+            ? new ClusterId(id) : null;
+
+    /// <summary>The clusters that have a folder in the target.</summary>
+    public IReadOnlyList<ClusterId> ListClusters() =>
+        Use(() => _target.ListFolders().Order(StringComparer.Ordinal).Select(ParseCluster).OfType<ClusterId>().ToList());
+
+    /// <summary>All files of a cluster.</summary>
+    public BackupCatalog List(ClusterId cluster) => new(cluster, ListBackups(cluster), ListChanges(cluster, fromRevision: 0));
+
+    /// <summary>A cluster's full backups, verified or not, oldest first.</summary>
+    public IReadOnlyList<ArchiveFile> ListBackups(ClusterId cluster) => List(cluster, isFull: true, after: "");
+
+    /// <summary>A cluster's lists of changes that end at or after a revision, oldest first.</summary>
+    public IReadOnlyList<ArchiveFile> ListChanges(ClusterId cluster, long fromRevision) => List(cluster, isFull: false, ArchiveFile.FirstNameOf(fromRevision));
+
+    /// <summary>Writes a file, reads it back and checks its checksums. Then marks a full backup as verified. A file that fails the check is deleted.</summary>
+    /// <param name="file">The file to create; its key must be <see cref="KeyId"/>.</param>
+    /// <param name="metadata">The last entry and the members.</param>
+    /// <param name="write">Writes the content: a snapshot of the store, or a list of changes.</param>
+    /// <param name="progress">Called while the file is read back.</param>
+    public void Write(ArchiveFile file, SnapshotMetadata metadata, Action<IBufferWriter<byte>> write, Action<int> progress) => Use(() =>
+    {
+        _target.Write(file.Path, _keys is null ? Encode : sink => _keys.Encrypt(file.Path, sink, Encode));
+        try
+        {
+            // The content is not parsed again, because that needs a second copy of the leases. Its SHA-256 shows that the bytes are those that were written.
+            Read(file, reader =>
+            {
+                for (int bytes; (bytes = reader.ReadBlock().Length) > 0;)
+                {
+                    progress(bytes);
+                }
+
+                return reader.Metadata.LastIncluded == metadata.LastIncluded ? 0 : throw new FormatException("It is not the file that was written.");
+            });
+        }
+        catch (BackupException failure)
+        {
+            Discard(file);
+            throw new BackupException(failure.Error, $"a new file failed its check: {failure.Message}", failure);
+        }
+
+        if (file.After is null)
+        {
+            _target.Write(file.Path + ArchiveFile.VerifiedSuffix, _ => { });
+        }
+
+        return 0;
+
+        void Encode(SnapshotSink sink)
+        {
+            using SnapshotEncoder encoder = new(file.Cluster, metadata, sink);
+            write(encoder);
+            encoder.Complete();
+        }
+    });
+
+    /// <summary>Deletes a cluster's old backups, and the changes that only those backups need. Files with other names are never deleted.</summary>
+    /// <param name="verified">A backup that was just verified. It is always kept. If it is not in the target, nothing is deleted.</param>
+    /// <param name="keep">How many verified backups to keep; at least 1.</param>
+    /// <param name="afterEach">Called after each deletion.</param>
+    public void Prune(ArchiveFile verified, int keep, Action afterEach) => Use(() =>
+    {
+        BackupCatalog catalog = List(verified.Cluster);
+        ArchiveFile[] good = [.. catalog.Backups.Where(backup => backup.IsVerified)];
+        int position = Array.FindIndex(good, backup => backup.Name == verified.Name);
+        string oldest = position < 0 ? "" : good[Math.Clamp(good.Length - keep, 0, position)].Name;
+        foreach (ArchiveFile file in catalog.Backups.Concat(catalog.Changes).Where(file => string.CompareOrdinal(file.Name, oldest) < 0))
+        {
+            if (file.IsVerified)
+            {
+                _target.Delete(file.Path + ArchiveFile.VerifiedSuffix);
+            }
+
+            _target.Delete(file.Path);
+            afterEach();
+        }
+
+        return 0;
+    });
+
+    /// <summary>Reads a whole file. Checks its checksums, its format and, in a full backup, the state hash.</summary>
+    public void Verify(ArchiveFile file, Action<int> progress) => Read(file, reader =>
+    {
+        if (file.After is null)
+        {
+            CheckName(file, after: null, BackupFile.Check(reader, file.Path, progress).Facts.Revision);
+        }
+        else
+        {
+            OpenChanges(file, reader, progress).ReadToEnd();
+        }
+
+        return 0;
+    });
+
+    /// <summary>Builds a store in memory.</summary>
+    /// <param name="plan">The result of <see cref="BackupCatalog.Plan"/> for the same point.</param>
+    public RestoredStore Restore(IReadOnlyList<ArchiveFile> plan, RestorePoint point, Action<int> progress)
+    {
+        (KvStore store, EntryId last) = Read(plan[0], reader =>
+        {
+            KvStore loaded = BackupFile.Load(reader, plan[0].Path, progress);
+            CheckName(plan[0], after: null, loaded.Current.Revision);
+            return (loaded, reader.Metadata.LastIncluded);
+        });
+        ChangeReplay replay = new(store, point.Revision, point.Time is { } time ? ArchiveFile.ToUnixMs(time) : long.MaxValue);
+        foreach (ArchiveFile file in plan.Skip(1))
+        {
+            (bool isWhole, EntryId entry) = Read(file, reader => (replay.Apply(OpenChanges(file, reader, progress)), reader.Metadata.LastIncluded));
+            last = entry.Index > last.Index ? entry : last;
+            if (!isWhole)
+            {
+                break;
+            }
+        }
+
+        return new RestoredStore(store, last);
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _target.Dispose();
+
+    private static ChangeReader OpenChanges(ArchiveFile file, SnapshotFileReader reader, Action<int> progress)
+    {
+        ChangeReader changes = new(() =>
+        {
+            ReadOnlyMemory<byte> block = reader.ReadBlock();
+            progress(block.Length);
+            return block;
+        });
+        CheckName(file, changes.Header.AfterRevision, changes.Header.Revision);
+        return changes;
+    }
+
+    private static void CheckName(ArchiveFile file, long? after, long revision)
+    {
+        if ((after, revision) != (file.After, file.Revision))
+        {
+            throw new FormatException(string.Create(CultureInfo.InvariantCulture, $"It ends at revision {revision}, and does not match its name."));
+        }
+    }
+
+    private static T Use<T>(Func<T> action)
+    {
+        try
+        {
+            return action();
+        }
+        catch (Exception failure) when (failure is StorageIoException or IOException or UnauthorizedAccessException)
+        {
+            throw new BackupException(BackupError.Unavailable, failure.Message.TrimEnd('.'), failure);
+        }
+    }
+
+    private void Discard(ArchiveFile file)
+    {
+        try
+        {
+            _target.Delete(file.Path);
+        }
+        catch (Exception failure) when (failure is BackupException or IOException or UnauthorizedAccessException)
+        {
+            // The caller reports why the file is useless. Retention deletes the file later.
+        }
+    }
+
+    private List<ArchiveFile> List(ClusterId cluster, bool isFull, string after) => Use(() =>
+    {
+        (string Name, long Bytes)[] found = [.. _target.List(ArchiveFile.FolderOf(cluster, isFull), after)];
+        HashSet<string> names = [.. found.Select(file => file.Name)];
+        return found.OrderBy(file => file.Name, StringComparer.Ordinal).Select(file => ArchiveFile.Parse(cluster, file.Name, file.Bytes)).OfType<ArchiveFile>()
+            .Where(file => isFull == (file.After is null))
+            .Select(file => isFull && names.Contains(file.Name + ArchiveFile.VerifiedSuffix) ? file with { IsVerified = true } : file).ToList();
+    });
+
+    private T Read<T>(ArchiveFile file, Func<SnapshotFileReader, T> read) => Use(() =>
+    {
+        // With a key, an unencrypted file is refused: anybody who can write to the target could have forged it.
+        string? keyError = (file.KeyId, _keys) switch
+        {
+            (null, not null) => "is not encrypted. If you trust it, leave out the key file",
+            (not null, null) => "is encrypted. Give the key file",
+            ({ } id, { } keys) when !keys.Has(id) => $"was encrypted with key {id}, which is not in the key file. The file's first key is {keys.Id}",
+            _ => null,
+        };
+        try
+        {
+            using IReadableFile stored = keyError is null
+                ? _target.Open(file.Path) : throw new BackupException(BackupError.Unreadable, $"{file.Path} {keyError}");
+            using SnapshotFileReader reader = SnapshotFileReader.OpenBackup(_keys?.Decrypt(stored, file.Path, file.KeyId!) ?? stored, file.Path);
+            return reader.Cluster == file.Cluster ? read(reader) : throw new FormatException($"It belongs to cluster {reader.Cluster}.");
+        }
+        catch (Exception damage) when (damage is FormatException or DataDirectoryException)
+        {
+            string finding = damage is DataDirectoryException found ? found.Diagnosis : $"{file.Path} is damaged. {damage.Message}";
+            throw new BackupException(BackupError.Unreadable, finding.TrimEnd('.'), damage);
+        }
+    });
+}

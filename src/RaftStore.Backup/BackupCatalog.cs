@@ -1,0 +1,89 @@
+namespace RaftStore.Backup;
+
+/// <summary>Which state to restore. By default, the newest state in the target.</summary>
+/// <param name="Revision">The last revision to include.</param>
+/// <param name="Time">Only changes made up to this time are included. UTC.</param>
+/// <param name="Backup">The name of the full backup to start from; null for the newest verified backup before that point.</param>
+public sealed record RestorePoint(long Revision = long.MaxValue, DateTime? Time = null, string? Backup = null);
+
+/// <summary>Revisions that can all be restored, with the times at which the first and the last were saved.</summary>
+public sealed record RestorableRange(long FirstRevision, DateTime FirstTime, long LastRevision, DateTime LastTime);
+
+/// <summary>The files of one cluster in a target, oldest first.</summary>
+/// <remarks>Lists of changes may overlap, because two nodes may write at the same time. All nodes have the same history, so an overlap is harmless. A gap is
+/// not: no restore crosses a gap.</remarks>
+public sealed record BackupCatalog(ClusterId Cluster, IReadOnlyList<ArchiveFile> Backups, IReadOnlyList<ArchiveFile> Changes)
+{
+    /// <summary>The newest revision in any file, whether or not it can be restored; 0 if there are no files.</summary>
+    public long LastRevision => Backups.Concat(Changes).Select(file => file.Revision).DefaultIfEmpty().Max();
+
+    /// <summary>The last revision that the changes reach from a revision without a gap.</summary>
+    /// <param name="changes">Lists of changes, oldest first.</param>
+    public static long Reach(long revision, IEnumerable<ArchiveFile> changes) => Follow(revision, changes).LastOrDefault()?.Revision ?? revision;
+
+    /// <summary>The revisions that can be restored from verified backups, oldest first.</summary>
+    public IReadOnlyList<RestorableRange> Ranges()
+    {
+        List<RestorableRange> ranges = [];
+        foreach (ArchiveFile backup in Backups.Where(backup => backup.IsVerified))
+        {
+            if (ranges.Count == 0 || backup.Revision > ranges[^1].LastRevision)
+            {
+                ArchiveFile last = Follow(backup.Revision, Changes).Append(backup).MaxBy(file => (file.Revision, file.Time))!;
+                ranges.Add(new RestorableRange(backup.Revision, backup.Time, last.Revision, last.Time));
+            }
+        }
+
+        return ranges;
+    }
+
+    /// <summary>The files that a restore needs: one full backup, then lists of changes.</summary>
+    /// <exception cref="BackupException">The point is before the oldest backup, in a gap, or after the last archived revision.</exception>
+    public IReadOnlyList<ArchiveFile> Plan(RestorePoint point)
+    {
+        DateTime time = point.Time ?? DateTime.MaxValue;
+        ArchiveFile start = Backups.LastOrDefault(backup =>
+                (point.Backup is null ? backup.IsVerified : backup.Name == point.Backup) && backup.Revision <= point.Revision && backup.Time <= time)
+            ?? throw NotFound($"there is no {(point.Backup is null ? "verified backup" : $"backup '{point.Backup}'")} at or before that point");
+        List<ArchiveFile> plan = [start];
+        foreach (ArchiveFile file in Follow(start.Revision, Changes).Where(file => file.Revision > start.Revision || file.Time > start.Time))
+        {
+            if (plan[^1].Time > time || (plan[^1].Revision >= point.Revision && file.Revision > point.Revision))
+            {
+                break;
+            }
+
+            plan.Add(file);
+        }
+
+        long reached = plan[^1].Revision;
+        if (reached >= point.Revision || plan[^1].Time > time || (reached == LastRevision && point.Revision == long.MaxValue))
+        {
+            return plan;
+        }
+
+        throw NotFound(reached == LastRevision
+            ? string.Create(CultureInfo.InvariantCulture, $"revision {point.Revision} was not archived")
+            : string.Create(CultureInfo.InvariantCulture, $"the archived changes have a gap after revision {reached}"));
+    }
+
+    /// <summary>The lists that continue a revision without a gap, including lists in which only users or settings changed.</summary>
+    private static IEnumerable<ArchiveFile> Follow(long revision, IEnumerable<ArchiveFile> changes)
+    {
+        foreach (ArchiveFile file in changes)
+        {
+            if (file.After <= revision && file.Revision >= revision)
+            {
+                revision = file.Revision;
+                yield return file;
+            }
+        }
+    }
+
+    private BackupException NotFound(string why)
+    {
+        string ranges = string.Join(", ", Ranges().Select(range => string.Create(CultureInfo.InvariantCulture,
+            $"{range.FirstRevision} to {range.LastRevision} ({ArchiveFile.Format(range.FirstTime)} to {ArchiveFile.Format(range.LastTime)})")));
+        return new BackupException(BackupError.NotFound, ranges.Length == 0 ? why : $"{why}. Choose one of these revisions: {ranges}");
+    }
+}

@@ -1,0 +1,177 @@
+using System.Buffers.Binary;
+using System.Security.Cryptography;
+using System.Text;
+
+namespace RaftStore.Backup;
+
+/// <summary>Encrypts and authenticates files with the keys of a key file. The first key encrypts; any key decrypts.</summary>
+/// <remarks>
+/// This is the STREAM construction (Hoang, Reyhanitabar, Rogaway and Vizár, 2015) over AES-256-GCM. Each file has its own key, derived with HKDF-SHA256 from
+/// the secret, a random salt and the file's path. So a renamed file cannot be read. A chunk's nonce holds its number and marks the last chunk, so a reader
+/// detects chunks that were reordered, removed or appended.
+/// <code>
+/// file   8 bytes "RSBKENC1" | 32 bytes of salt | one or more chunks
+/// chunk  65,536 bytes of ciphertext, or fewer in the last chunk | 16 bytes of tag
+/// nonce  u64 number of the chunk from 0, little-endian | 3 zero bytes | 1 for the last chunk, else 0
+/// </code>
+/// </remarks>
+internal sealed class BackupKeys
+{
+    private const int KeyBytes = 32, SaltBytes = 32, HeaderBytes = 8 + SaltBytes, ChunkBytes = 64 << 10, TagBytes = 16, MaxFileBytes = 64 << 10;
+
+    private readonly byte[][] _secrets;
+
+    private BackupKeys(byte[][] secrets) => (_secrets, Id) = (secrets, IdOf(secrets[0]));
+
+    /// <summary>Identifies the key that encrypts: eight hexadecimal digits.</summary>
+    public string Id { get; }
+
+    private static ReadOnlySpan<byte> Magic => "RSBKENC1"u8;
+
+    /// <summary>Reads a key file: text with one key per line, or one binary key.</summary>
+    /// <exception cref="BackupException">The file cannot be read, or a key is too short.</exception>
+    public static BackupKeys Load(string path)
+    {
+        byte[] content = new byte[MaxFileBytes];
+        try
+        {
+            using FileStream file = File.OpenRead(path);
+            content = content[..file.ReadAtLeast(content, content.Length, throwOnEndOfStream: false)];
+        }
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or ArgumentException)
+        {
+            throw new BackupException(BackupError.InvalidArgument, $"the key file cannot be read: {failure.Message.TrimEnd('.')}");
+        }
+
+        byte[][] secrets = !Ascii.IsValid(content) ? [content] : [.. Encoding.ASCII.GetString(content)
+            .Split('\n', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries).Select(Encoding.ASCII.GetBytes)];
+        return content.Length < MaxFileBytes && secrets.Length > 0 && Array.TrueForAll(secrets, secret => secret.Length >= KeyBytes)
+            ? new BackupKeys(secrets)
+            : throw new BackupException(BackupError.InvalidArgument,
+                $"the key file {path} must hold one key per line, each of at least {KeyBytes} random characters. Create a key with: openssl rand -hex 32");
+    }
+
+    /// <summary>Encrypts everything that <paramref name="write"/> writes, and passes it to <paramref name="sink"/>.</summary>
+    /// <param name="path">The file's path below the target.</param>
+    public void Encrypt(string path, SnapshotSink sink, Action<SnapshotSink> write)
+    {
+        byte[] salt = RandomNumberGenerator.GetBytes(SaltBytes);
+        using AesGcm cipher = CipherOf(_secrets[0], salt, path);
+        byte[] chunk = new byte[ChunkBytes + TagBytes];
+        (int count, long number) = (0, 0);
+        sink([.. Magic, .. salt]);
+        write(bytes =>
+        {
+            while (!bytes.IsEmpty)
+            {
+                // A full chunk is sealed only when more bytes follow, because it might be the last.
+                if (count == ChunkBytes)
+                {
+                    Seal(isLast: false);
+                }
+
+                int taken = Math.Min(bytes.Length, ChunkBytes - count);
+                bytes[..taken].CopyTo(chunk.AsSpan(count));
+                bytes = bytes[taken..];
+                count += taken;
+            }
+        });
+        Seal(isLast: true);
+
+        void Seal(bool isLast)
+        {
+            cipher.Encrypt(NonceOf(number++, isLast), chunk.AsSpan(0, count), chunk.AsSpan(0, count), chunk.AsSpan(count, TagBytes));
+            sink(chunk.AsSpan(0, count + TagBytes));
+            count = 0;
+        }
+    }
+
+    /// <summary>True if the key file has the key with that id.</summary>
+    public bool Has(string id) => Array.Exists(_secrets, secret => IdOf(secret) == id);
+
+    /// <summary>Opens an encrypted file. Reading it throws <see cref="FormatException"/> unless the bytes are authentic.</summary>
+    /// <param name="file">The caller still owns it.</param>
+    /// <param name="id">A key that <see cref="Has"/> finds.</param>
+    /// <exception cref="FormatException">The header or the last chunk is damaged.</exception>
+    public IReadableFile Decrypt(IReadableFile file, string path, string id)
+    {
+        byte[] header = new byte[HeaderBytes];
+        return file.Read(0, header) == HeaderBytes && header.AsSpan().StartsWith(Magic)
+            ? new DecryptedFile(file, CipherOf(_secrets.First(secret => IdOf(secret) == id), header[Magic.Length..], path))
+            : throw new FormatException("Its first bytes are not those of an encrypted backup.");
+    }
+
+    private static string IdOf(byte[] secret) =>
+        Convert.ToHexStringLower(HKDF.DeriveKey(HashAlgorithmName.SHA256, secret, outputLength: 4, info: "raftstore backup key id"u8.ToArray()));
+
+    private static AesGcm CipherOf(byte[] secret, byte[] salt, string path) =>
+        new(HKDF.DeriveKey(HashAlgorithmName.SHA256, secret, KeyBytes, salt, Encoding.UTF8.GetBytes("raftstore backup file " + path)), TagBytes);
+
+    private static byte[] NonceOf(long number, bool isLast)
+    {
+        byte[] nonce = new byte[12];
+        BinaryPrimitives.WriteInt64LittleEndian(nonce, number);
+        nonce[^1] = isLast ? (byte)1 : (byte)0;
+        return nonce;
+    }
+
+    private sealed class DecryptedFile : IReadableFile
+    {
+        private readonly IReadableFile _file;
+        private readonly AesGcm _cipher;
+        private readonly byte[] _chunk = new byte[ChunkBytes + TagBytes];
+        private readonly long _lastNumber;
+        private (long Number, int Count) _loaded = (-1, 0);
+
+        public DecryptedFile(IReadableFile file, AesGcm cipher)
+        {
+            (_file, _cipher, _lastNumber) = (file, cipher, (file.LengthBytes - HeaderBytes - 1) / _chunk.Length);
+            LengthBytes = (_lastNumber * ChunkBytes) + Load(_lastNumber).Length;
+        }
+
+        public long LengthBytes { get; }
+
+        public int Read(long offsetBytes, Span<byte> target)
+        {
+            int total = (int)Math.Clamp(LengthBytes - offsetBytes, 0, target.Length);
+            for (int done = 0; done < total;)
+            {
+                ReadOnlySpan<byte> rest = Load((offsetBytes + done) / ChunkBytes)[(int)((offsetBytes + done) % ChunkBytes)..];
+                int count = Math.Min(rest.Length, total - done);
+                rest[..count].CopyTo(target[done..]);
+                done += count;
+            }
+
+            return total;
+        }
+
+        public void Dispose() => _cipher.Dispose();
+
+        private ReadOnlySpan<byte> Load(long number)
+        {
+            if (number != _loaded.Number)
+            {
+                _loaded = (-1, 0);
+                long offset = HeaderBytes + (number * _chunk.Length);
+                int count = _file.Read(offset, _chunk) - TagBytes;
+                _loaded = count >= 0 && TryDecrypt(number, count) ? (number, count) : throw new FormatException(string.Create(CultureInfo.InvariantCulture,
+                    $"The chunk at offset {offset} is not authentic: the file was changed, truncated or renamed."));
+            }
+
+            return _chunk.AsSpan(0, _loaded.Count);
+        }
+
+        private bool TryDecrypt(long number, int count)
+        {
+            try
+            {
+                _cipher.Decrypt(NonceOf(number, number == _lastNumber), _chunk.AsSpan(0, count), _chunk.AsSpan(count, TagBytes), _chunk.AsSpan(0, count));
+                return true;
+            }
+            catch (AuthenticationTagMismatchException)
+            {
+                return false;
+            }
+        }
+    }
+}

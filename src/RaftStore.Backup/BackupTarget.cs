@@ -1,0 +1,84 @@
+namespace RaftStore.Backup;
+
+/// <summary>A place that holds files: a directory, or a prefix in an S3 bucket. Paths are relative to it, with <c>/</c> between their parts.</summary>
+/// <remarks>Every method blocks, and reports a failure as a <see cref="BackupException"/>, a <see cref="StorageIoException"/> or an exception of
+/// <c>System.IO</c>. Not thread-safe.</remarks>
+internal abstract class BackupTarget : IDisposable
+{
+    /// <summary>The names of the folders at the top.</summary>
+    public abstract IEnumerable<string> ListFolders();
+
+    /// <summary>The files in a folder whose names sort after a given name, in any order. A missing folder has no files.</summary>
+    public abstract IEnumerable<(string Name, long Bytes)> List(string folder, string after);
+
+    /// <summary>Creates a file. The file appears only after <paramref name="write"/> has returned, and is durable when this method returns.</summary>
+    public abstract void Write(string path, Action<SnapshotSink> write);
+
+    public abstract IReadableFile Open(string path);
+
+    /// <summary>Deletes a file, if it exists.</summary>
+    public abstract void Delete(string path);
+
+    /// <inheritdoc/>
+    public abstract void Dispose();
+}
+
+/// <summary>A directory, which several nodes may share over a network file system.</summary>
+internal sealed class DirectoryTarget(string root, IFileSystem files) : BackupTarget
+{
+    private const string TemporarySuffix = ".partial";
+
+    /// <summary>An unfinished file that has not changed for this long was left by a node that crashed.</summary>
+    private static readonly TimeSpan AbandonedAfter = TimeSpan.FromHours(1);
+
+    public override IEnumerable<string> ListFolders() => new DirectoryInfo(root).EnumerateDirectories().Select(folder => folder.Name);
+
+    // Another node may delete a file during the listing.
+    public override IEnumerable<(string Name, long Bytes)> List(string folder, string after) => new DirectoryInfo(PathOf(folder)) is { Exists: true } found
+        ? found.EnumerateFiles().Where(file => string.CompareOrdinal(file.Name, after) > 0 && file.Exists).Select(file => (file.Name, file.Length)) : [];
+
+    public override void Write(string path, Action<SnapshotSink> write)
+    {
+        string folder = Path.GetDirectoryName(PathOf(path))!;
+        string cluster = Path.GetDirectoryName(folder)!;
+        if (!files.DirectoryExists(folder))
+        {
+            files.CreateDirectory(folder);
+            Array.ForEach([cluster, root, Path.GetDirectoryName(root) ?? root], files.SyncDirectory);
+        }
+
+        foreach (string abandoned in Directory.GetFiles(cluster, "*" + TemporarySuffix)
+            .Where(file => DateTime.UtcNow - File.GetLastWriteTimeUtc(file) > AbandonedAfter))
+        {
+            File.Delete(abandoned);
+        }
+
+        string temporary = Path.Combine(cluster, Path.GetRandomFileName() + TemporarySuffix);
+        try
+        {
+            using (GrowingFile file = new(files.Open(temporary, FileOpenMode.CreateNew)))
+            {
+                write(file.Append);
+                file.DataSync();
+            }
+
+            files.Rename(temporary, PathOf(path));
+            files.SyncDirectory(folder);
+        }
+        finally
+        {
+            File.Delete(temporary);
+        }
+    }
+
+    public override IReadableFile Open(string path) => files.Open(PathOf(path), FileOpenMode.Read);
+
+    public override void Delete(string path) => File.Delete(PathOf(path));
+
+    public override void Dispose()
+    {
+        // A directory holds no resources.
+    }
+
+    private string PathOf(string path) => Path.Combine(root, path);
+}

@@ -1,0 +1,173 @@
+using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.State;
+using RaftStore.Kv.Store;
+using RaftStore.Kv.Tables;
+
+namespace RaftStore.Kv.Archive;
+
+/// <summary>Rolls a store from a backup forward, by applying archived changes up to a revision or a time. Not thread-safe.</summary>
+/// <remarks>Keys get their original revisions, versions and leases, and each revision is applied whole. Users and settings come from the last list that is
+/// needed. Renewals, locks and logins are not archived, and those in the backup may be outdated. So all locks and logins end, leases without keys end, and the
+/// other leases restart their time to live. History is dropped along the way, so the replay needs no more memory than a node.</remarks>
+public sealed class ChangeReplay
+{
+    /// <summary>The time to live of a lease that had already ended when its key was archived: long enough for an operator to look at the key.</summary>
+    internal const long UnknownTtlMs = 10 * 60_000;
+
+    /// <summary>Memory is reclaimed after this many revisions.</summary>
+    private const int ReclaimInterval = 64;
+
+    private readonly KvStore _store;
+    private readonly KvState _state;
+    private readonly long _lastRevision;
+    private readonly long _lastTimeMs;
+
+    /// <summary>Prepares a store that nobody else uses.</summary>
+    /// <param name="lastRevision">The last revision to apply; at least the store's revision.</param>
+    /// <param name="lastTimeMs">The replay stops at the first revision that is later than this, in milliseconds since 1970.</param>
+    public ChangeReplay(KvStore store, long lastRevision = long.MaxValue, long lastTimeMs = long.MaxValue)
+    {
+        (_store, _state, _lastRevision, _lastTimeMs) = (store, store.State, lastRevision, lastTimeMs);
+        AppliedIndex = _state.AppliedIndex;
+        _state.Tables.Get<LoginTable>().Clear();
+        foreach (KvLease lease in store.Current.Table<LeasesView>().All)
+        {
+            _state.Locks.Remove(lease.Id);
+            _state.Leases.Renew(lease, _state.ClusterTimeMs);
+            RemoveIfUnused(lease.Id);
+        }
+
+        BeginRevision(_state.Revision + 1);
+        EndRevision(publishes: true);
+    }
+
+    /// <summary>The last entry of the original cluster whose users and settings the store has.</summary>
+    public long AppliedIndex { get; private set; }
+
+    /// <summary>Applies the changes that the store lacks, up to the last revision or time. Reads the list to its end, and publishes the result.</summary>
+    /// <returns>False if the list goes beyond the last revision or time. No further list may be applied then.</returns>
+    /// <exception cref="FormatException">The list is invalid, begins after the store's revision, or belongs to another history. The store is useless.
+    /// </exception>
+    public bool Apply(ChangeReader changes)
+    {
+        ChangeHeader header = changes.Header;
+        long known = _state.Revision;
+        if (header.AfterRevision > known)
+        {
+            throw ChangeReader.Invalid($"The changes of revisions {known + 1} to {header.AfterRevision} are missing.");
+        }
+
+        bool isWhole = header.Revision <= _lastRevision;
+        BeginRevision(known + 1);
+        while (changes.TryRead(out ArchivedChange change))
+        {
+            if (change.Revision > _state.Revision)
+            {
+                if (change.Revision > _lastRevision || change.TimeMs > _lastTimeMs)
+                {
+                    isWhole = false;
+                    changes.ReadToEnd();
+                    break;
+                }
+
+                EndRevision(publishes: _state.AppliedIndex % ReclaimInterval == 0);
+                UseTables(changes);
+                BeginRevision(change.Revision);
+            }
+
+            if (change.Revision > known)
+            {
+                Apply(change);
+            }
+        }
+
+        // Some revisions change no key, such as those of locks.
+        isWhole &= header.TimeMs <= _lastTimeMs;
+        _state.BumpRevision(header.TimeMs <= _lastTimeMs ? Math.Min(header.Revision, _lastRevision) : 0);
+        if (isWhole)
+        {
+            UseTables(changes);
+        }
+
+        EndRevision(publishes: true);
+        return _state.Revision != header.Revision || _state.Totals.LiveKeys == header.Keys
+            ? isWhole : throw Diverged($"revision {header.Revision} has {_state.Totals.LiveKeys} keys instead of {header.Keys}");
+    }
+
+    private static FormatException Diverged(FormattableString how) =>
+        ChangeReader.Invalid($"The changes belong to another history than the backup: {FormattableString.Invariant(how)}.");
+
+    /// <summary>Begins an entry whose first change creates the given revision, and compacts all earlier revisions.</summary>
+    private void BeginRevision(long revision)
+    {
+        _state.BeginEntry(_state.AppliedIndex + 1, _state.ClusterTimeMs);
+        _state.BumpRevision(revision - 1);
+    }
+
+    private void EndRevision(bool publishes)
+    {
+        _state.TryEndEntry(int.MaxValue);
+        if (publishes)
+        {
+            _store.Publish();
+            _store.Reclaim(int.MaxValue, isMemoryShort: false);
+        }
+    }
+
+    private void UseTables(ChangeReader changes)
+    {
+        if (changes.Header.AppliedIndex > AppliedIndex)
+        {
+            AppliedIndex = changes.Header.AppliedIndex;
+            _state.Limits = changes.Tables.Get<SettingsTable>().Limits;
+            _state.Rules = changes.Tables.Get<RulesTable>().Version;
+            _state.Auth.CopyFrom(changes.Tables.Get<AuthTable>());
+        }
+    }
+
+    private void Apply(in ArchivedChange change)
+    {
+        VersionedKey was = _state.Versions.Find(change.Key.Span);
+        VersionStamp live = was.Live?.Stamp ?? default;
+        bool isRepeated = was.Newest?.ModRevision == change.Revision && _state.Rules < RulesVersion.V3;
+        if (isRepeated || (change.Version == 0 ? !was.IsLive : change.Version != live.Version + 1))
+        {
+            throw Diverged($"revision {change.Revision} changes a key from version {live.Version} to version {change.Version}");
+        }
+
+        if (change.Version == 0)
+        {
+            _state.Delete(was);
+        }
+        else
+        {
+            _state.Put(was, change.Key.Span, change.Value.Span, change.Lease is { } lease ? Grant(lease) : 0);
+        }
+
+        RemoveIfUnused(live.Lease);
+    }
+
+    /// <summary>Creates a lease, or updates its time to live.</summary>
+    /// <returns>The lease's id.</returns>
+    private long Grant(KvLease archived)
+    {
+        if (_state.Leases.Find(archived.Id) is not { } existing)
+        {
+            _state.Leases.Add(archived with { TtlMs = archived.TtlMs == 0 ? UnknownTtlMs : archived.TtlMs, RenewedMs = _state.ClusterTimeMs });
+        }
+        else if (archived.TtlMs != 0 && archived.TtlMs != existing.TtlMs)
+        {
+            _state.Leases.Renew(existing, _state.ClusterTimeMs, archived.TtlMs);
+        }
+
+        return archived.Id;
+    }
+
+    private void RemoveIfUnused(long leaseId)
+    {
+        if (_state.Leases.Find(leaseId) is { Keys.Count: 0 } lease)
+        {
+            _state.Leases.Remove(lease);
+        }
+    }
+}

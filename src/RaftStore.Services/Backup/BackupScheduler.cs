@@ -1,0 +1,318 @@
+using RaftStore.Backup;
+using RaftStore.Contracts;
+using RaftStore.Kv;
+using RaftStore.Kv.Archive;
+using RaftStore.Node;
+
+namespace RaftStore.Services.Backup;
+
+/// <summary>Decides when this node takes a backup, archives changes and prunes, and reports failures. It exists only with <c>--backup-to</c>.</summary>
+/// <remarks>The target is the only record of what was done, so a restart or a new leader loses nothing. The leader does the work when it is due. A follower
+/// does the same work if its own target shows that the work is overdue (ADR 30). All work runs on one dedicated thread, so a target that hangs blocks nothing
+/// else. The public members are thread-safe.</remarks>
+#pragma warning disable CA1001 // The thread may outlive the server if the target hangs, so only the thread disposes of anything.
+internal sealed class BackupScheduler
+#pragma warning restore CA1001
+{
+    private const int MaxTickMs = 1000;
+
+    /// <summary>How often <see cref="BackupWriter.Watch"/> runs. This bounds the error in the time of a change.</summary>
+    private const int WatchIntervalMs = 100;
+
+    /// <summary>A follower waits for this many times the leader's expected upload time, before it takes a full backup itself.</summary>
+    private const int SlowestUpload = 10;
+
+    /// <summary>A target that has not responded for this long hangs. Requests to S3 time out earlier, but a network file system may block forever.</summary>
+    private const int HangingMs = 60_000;
+
+    /// <summary>How long <see cref="DescribeAsync"/> waits for a new listing.</summary>
+    private static readonly TimeSpan ListTimeout = TimeSpan.FromSeconds(1);
+
+    /// <summary>How long a stopping node may take to archive its last changes.</summary>
+    private static readonly TimeSpan StopTimeout = TimeSpan.FromSeconds(2);
+
+    private readonly NodeHost _host;
+    private readonly ServerSettings _settings;
+    private readonly ILogger _log;
+    private readonly BackupArchive _archive;
+    private readonly BackupWriter _writer;
+    private readonly Job _list, _changes, _backup, _prune;
+    private readonly CancellationTokenSource _stopping = new(), _aborted = new();
+    private readonly AutoResetEvent _wake = new(initialState: false);
+    private volatile TaskCompletionSource? _stopped;
+    private TaskCompletionSource? _wantedList;
+    private volatile bool _isLeader;
+    private volatile bool _isWorking;
+    private long _listedMs;
+    private long _archivedMs;
+    private long _nextUnscheduledMs;
+    private ArchiveFile? _justVerified;
+    private string? _loggedError;
+
+    // What a follower expects the leader to write, and since when.
+    private (long Revision, long SinceMs) _expectedChanges;
+    private (ArchiveFile? After, long SinceMs)? _expectedBackup;
+
+    /// <exception cref="SettingsException">The target, the endpoint or the key file is not valid.</exception>
+    public BackupScheduler(NodeHost host, ServerSettings settings, ILoggerFactory loggers)
+    {
+        (_host, _settings, _log) = (host, settings, loggers.CreateLogger("RaftStore.Backup"));
+        try
+        {
+            _archive = new BackupArchive(settings.BackupTarget!, settings.BackupS3Endpoint, settings.BackupKeyFile, _aborted.Token);
+        }
+        catch (BackupException invalid)
+        {
+            throw new SettingsException($"The --backup flags are not valid: {invalid.Message}.");
+        }
+
+        _writer = new BackupWriter(host, settings, _archive, _log, _stopping.Token);
+        _list = new Job("list", PollMs, () => NowMs >= _listedMs + PollMs, Refresh);
+        _changes = new Job("archive changes to", PollMs, AreChangesDue, WriteChanges);
+        _backup = new Job("back up to", Math.Min(settings.BackupIntervalMs, 300_000), IsBackupDue, WriteBackup);
+        _prune = new Job("delete old backups in", 300_000, () => _justVerified is not null, Prune);
+    }
+
+    /// <inheritdoc cref="BackupWriter.ArchivedRevision"/>
+    public long ArchivedRevision => _writer.ArchivedRevision;
+
+    /// <summary>Why backups are failing; null while they work.</summary>
+    public string? Error => _isWorking && _writer.SilentMs > HangingMs ? $"{_archive.Location} does not respond"
+        : _list.Error ?? _backup.Error ?? _changes.Error ?? _prune.Error ?? (_writer.CanArchive || _writer.ArchivedRevision == 0 ? null
+        : FormattableString.Invariant($"the changes after revision {_writer.ArchivedRevision} were compacted; archiving resumes with the next backup"));
+
+    /// <summary>When the newest verified backup was taken. Backups from the future are ignored, because a wrong clock must not suspend the schedule.</summary>
+    public DateTime? LastSuccess => _writer.Backups.Select(backup => (DateTime?)backup.Time).Where(time => time < DateTime.UtcNow.AddMinutes(1)).Max();
+
+    private static long NowMs => NodeClock.SystemMs;
+
+    /// <summary>The state as of the last listing.</summary>
+    private BackupStatus Status => new(_archive.Location, _settings.BackupIntervalMs, LastSuccess, Error, ArchivedRevision == 0 ? null : ArchivedRevision)
+    {
+        Backups = [.. _writer.Backups.Reverse().Select(backup => new BackupInfo(backup.Name, backup.Time, backup.Revision, backup.Bytes))],
+    };
+
+    /// <summary>How often the target is listed.</summary>
+    private int PollMs => Math.Clamp(6 * _settings.BackupArchiveIntervalMs, 3000, 60_000);
+
+    /// <summary>How long a follower waits for the leader. Each member waits for a different time, so that only one steps in.</summary>
+    private long GraceMs =>
+        _settings.BackupArchiveIntervalMs + PollMs + (PollMs / 3 * _host.Members!.Members.Count(member => member.Id.Value < _host.Id.Value));
+
+    /// <summary>Returns the state. A follower first lists the target, unless it has just done so.</summary>
+    public async Task<BackupStatus> DescribeAsync()
+    {
+        if (!_isLeader && _list.Error is null && NowMs >= Volatile.Read(ref _listedMs) + _settings.BackupArchiveIntervalMs)
+        {
+            TaskCompletionSource listed = new(TaskCreationOptions.RunContinuationsAsynchronously);
+            listed = Interlocked.CompareExchange(ref _wantedList, listed, null) ?? listed;
+            _wake.Set();
+            await listed.Task.WaitAsync(ListTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        return Status;
+    }
+
+    /// <summary>Starts the thread. Call it once, after the node has started.</summary>
+    public void Start()
+    {
+        _stopped = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        new Thread(Run) { Name = "raftstore-backup", IsBackground = true }.UnsafeStart();
+    }
+
+    /// <summary>Abandons a running backup, and archives the last changes if the target responds quickly.</summary>
+    /// <param name="isUrgent">True to give up at once.</param>
+    public async Task StopAsync(bool isUrgent)
+    {
+        await _stopping.CancelAsync();
+        _wake.Set();
+        await (_stopped?.Task ?? Task.CompletedTask).WaitAsync(isUrgent ? TimeSpan.Zero : StopTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        await _aborted.CancelAsync();
+    }
+
+    private void Run()
+    {
+        using (new Timer(_ => _writer.Watch(), state: null, dueTime: 0, WatchIntervalMs))
+        {
+            _listedMs = NowMs - PollMs;
+            while (!_stopping.IsCancellationRequested)
+            {
+                Step();
+                _wake.WaitOne(Math.Min(MaxTickMs, _settings.BackupArchiveIntervalMs));
+            }
+
+            // The whole cluster may be stopping, so no node can rely on another to archive the last changes.
+            (_isLeader, _changes.RetryMs) = (false, 0);
+            Attempt(_changes);
+        }
+
+        _writer.ReleaseChanges();
+        _archive.Dispose();
+        _stopped!.SetResult();
+    }
+
+    private void Step()
+    {
+        TaskCompletionSource? wanted = Interlocked.Exchange(ref _wantedList, null);
+        bool wasLeader = _isLeader;
+        _isLeader = _host.StartedReplica.Status.Leader == _host.Id;
+        if (wanted is not null || (_isLeader && !wasLeader))
+        {
+            _listedMs = NowMs - PollMs;
+        }
+
+        Attempt(_list);
+        wanted?.SetResult();
+        Array.ForEach([_changes, _backup, _prune], Attempt);
+        if (!_isLeader)
+        {
+            _writer.ReleaseChanges();
+        }
+    }
+
+    /// <summary>Runs a job if it is due. A failed job keeps its error until it succeeds or is no longer due, and is retried with exponential backoff.</summary>
+    private void Attempt(Job job)
+    {
+        if ((job != _list && _list.Error is not null) || (job.IsDue() && NowMs < job.RetryMs))
+        {
+            return;
+        }
+
+        bool wasWorking = _isWorking;
+        try
+        {
+            if (job.IsDue())
+            {
+                _writer.NoteProgress();
+                _isWorking = true;
+
+                // Another node may have done the work since the last listing.
+                if (job != _list && (!_isLeader || job == _backup))
+                {
+                    Refresh();
+                }
+
+                (job.IsDue() ? job.Run : null)?.Invoke();
+            }
+
+            (job.Error, job.BackoffMs) = (null, 0);
+        }
+        catch (KvInvariantException broken)
+        {
+            // The memory is corrupt, so every further response could be wrong.
+            _host.Fail(broken);
+        }
+        catch (Exception failure)
+        {
+            Fail(job, failure);
+        }
+
+        _isWorking = wasWorking;
+        LogChange();
+    }
+
+    private void Fail(Job job, Exception failure)
+    {
+        _writer.ReleaseChanges();
+        _listedMs = NowMs - PollMs;
+        job.BackoffMs = Math.Min(job.MaxBackoffMs, Math.Max(MaxTickMs, 2 * job.BackoffMs));
+        job.RetryMs = NowMs + job.BackoffMs;
+        string reason = failure is RevisionCompactedException
+            ? "the values overwritten meanwhile did not fit into --max-memory. Raise that or --backup-rate" : failure.Message.TrimEnd('.');
+        job.Error = failure is OperationCanceledException && _stopping.IsCancellationRequested ? job.Error : $"cannot {job.Verb} {_archive.Location}: {reason}";
+    }
+
+    /// <summary>Logs when backups begin to fail, and when they work again. A message for each retry would flood the log.</summary>
+    private void LogChange()
+    {
+        string? error = Error;
+        if (error is not null && _loggedError is null)
+        {
+            BackupLog.Failing(_log, error);
+        }
+        else if (error is null && _loggedError is not null)
+        {
+            BackupLog.Recovered(_log, _archive.Location);
+        }
+
+        _loggedError = error;
+    }
+
+    private bool AreChangesDue()
+    {
+        if (!_writer.CanArchive || _host.StartedReplica.View is not { } view)
+        {
+            return false;
+        }
+
+        long archived = _writer.ArchivedRevision;
+        _expectedChanges = archived >= _expectedChanges.Revision ? (view.Revision, NowMs) : _expectedChanges;
+        if (!_isLeader)
+        {
+            return _stopping.IsCancellationRequested
+                ? archived < view.Revision : archived < _expectedChanges.Revision && NowMs >= _expectedChanges.SinceMs + GraceMs;
+        }
+
+        // A change of users or settings is archived at once, so that a restore can tell which revisions came before that change.
+        long waitMs = ChangeWriter.HashOfTables(view) != _writer.ArchivedTables ? Math.Min(MaxTickMs, _settings.BackupArchiveIntervalMs)
+            : view.Revision > archived ? _settings.BackupArchiveIntervalMs : -1;
+        return waitMs >= 0 && NowMs >= _archivedMs + waitMs;
+    }
+
+    private bool IsBackupDue()
+    {
+        ArchiveFile? newest = _writer.Backups is [.., var last] ? last : null;
+        bool needsNewStart = !_writer.CanArchive || (_isLeader && newest?.KeyId != _archive.KeyId);
+        bool isDue = !(DateTime.UtcNow < LastSuccess?.AddMilliseconds(_settings.BackupIntervalMs)) || (needsNewStart && NowMs >= _nextUnscheduledMs);
+        _expectedBackup = !isDue ? null : _expectedBackup is { } expected && expected.After == newest ? expected : (newest, NowMs);
+        long uploadMs = (_host.StartedReplica.View?.UsedBytes ?? 0) * 1000 / _settings.BackupBytesPerSecond;
+        return isDue && (_isLeader || NowMs >= _expectedBackup?.SinceMs + GraceMs + (SlowestUpload * uploadMs));
+    }
+
+    private void Refresh()
+    {
+        _writer.Refresh();
+        Volatile.Write(ref _listedMs, NowMs);
+    }
+
+    private void WriteChanges()
+    {
+        _writer.WriteChanges();
+        _archivedMs = NowMs;
+    }
+
+    private void WriteBackup()
+    {
+        bool isUnscheduled = DateTime.UtcNow < LastSuccess?.AddMilliseconds(_settings.BackupIntervalMs);
+        _justVerified = _writer.WriteBackup(ArchiveMeanwhile);
+
+        // Repeated gaps must not replace all backups within minutes.
+        _nextUnscheduledMs = isUnscheduled ? NowMs + (_settings.BackupIntervalMs / 4) : _nextUnscheduledMs;
+    }
+
+    private void Prune()
+    {
+        _writer.Prune(_justVerified!, ArchiveMeanwhile);
+        _justVerified = null;
+    }
+
+    private void ArchiveMeanwhile() => Attempt(_changes);
+
+    /// <param name="verb">What the job does to the target, for error messages.</param>
+    private sealed class Job(string verb, int maxBackoffMs, Func<bool> isDue, Action run)
+    {
+        public volatile string? Error;
+
+        public string Verb => verb;
+
+        public int MaxBackoffMs => maxBackoffMs;
+
+        public Func<bool> IsDue => isDue;
+
+        public Action Run => run;
+
+        public int BackoffMs { get; set; }
+
+        public long RetryMs { get; set; }
+    }
+}

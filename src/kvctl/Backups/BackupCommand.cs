@@ -1,0 +1,305 @@
+using RaftStore.Backup;
+using RaftStore.Contracts;
+using RaftStore.Kv.Store;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Snapshots;
+using RaftStore.Kvctl.Terminal;
+using RaftStore.Raft;
+
+namespace RaftStore.Kvctl.Backups;
+
+/// <summary><c>backup list</c>, <c>verify</c> and <c>restore</c>: work on the target of automatic backups, without any node.</summary>
+internal sealed class BackupCommand
+{
+    private readonly Argument<string?> _target = new("TARGET") { Description = "The nodes' --backup-to: a directory, or s3://BUCKET/PREFIX." };
+
+    private readonly Option<string> _endpoint = new("--s3-endpoint", "--backup-s3-endpoint")
+    {
+        Description = "The URL of an S3-compatible server. Credentials come from the AWS_* variables. Default: Amazon S3.",
+        HelpName = "URL",
+    };
+
+    private readonly Option<string> _keyFile = new("--key-file", "--backup-key-file") { Description = "The nodes' --backup-key-file.", HelpName = "FILE" };
+
+    private readonly Option<string> _cluster = new("--source-cluster")
+    {
+        Description = "The id of the cluster whose backups to use, if the target holds several.",
+        HelpName = "ID",
+    };
+
+    public static Command Create() => new("backup", "Lists, verifies or restores the automatic backups of nodes that run with --backup-to.")
+    {
+        new BackupCommand().CreateList(),
+        new BackupCommand().CreateVerify(),
+        new BackupCommand().CreateRestore(),
+    };
+
+    private Command CreateList()
+    {
+        _target.Arity = ArgumentArity.ZeroOrOne;
+        Command command = new("list", "Lists the backups in a target, and the revisions that can be restored. Without TARGET, asks the running cluster, "
+            + "and exits with 6 if its backups are failing.") { _target, _endpoint, _keyFile, _cluster };
+        command.SetAction(isWrite: false, (session, cancellationToken) => session.Parsed.GetValue(_target) is null
+            ? ShowStatusAsync(session, cancellationToken)
+            : RunAsync(session, (_, catalogs) => List(session, catalogs), cancellationToken));
+        return command;
+    }
+
+    private Command CreateVerify()
+    {
+        Command command = new("verify", "Reads every backup and all archived changes, and checks every byte. Exits with 6 if a file is damaged or needs "
+            + "another key, or if the newest changes cannot be restored.") { _target, _endpoint, _keyFile, _cluster };
+        command.SetAction(isWrite: false, (session, cancellationToken) =>
+            RunAsync(session, (archive, catalogs) => Verify(session, archive, catalogs, cancellationToken), cancellationToken));
+        return command;
+    }
+
+    private Command CreateRestore()
+    {
+        Option<long?> revision = new("--revision") { Description = "Restore the keys as they were at this revision.", HelpName = "N" };
+        Option<string> time = new("--time") { Description = "Restore the keys as they were at this time, such as 2026-03-01T14:05:00Z.", HelpName = "TIME" };
+        Option<string> backup = new("--backup") { Description = "Start from this full backup, for example if a newer one is damaged.", HelpName = "NAME" };
+        Command command = new("restore", "Creates a new cluster of one member, with a new id, from a backup and the archived changes. By default, restores "
+            + "the newest archived revision.\n\nExample: kvctl backup restore s3://bucket/prod --revision 41 --data data/r1")
+        {
+            _target, _endpoint, _keyFile, _cluster, revision, time, backup,
+        };
+        Func<ParseResult, RestoreTarget> destination = SnapshotCommand.AddRestoreOptions(command);
+        command.SetAction(isWrite: false, (session, cancellationToken) =>
+        {
+            ParseResult parsed = session.Parsed;
+            RestorePoint point = new(parsed.GetValue(revision) ?? long.MaxValue, ParseTime(parsed.GetValue(time)), parsed.GetValue(backup));
+            RestoreTarget into = point.Time is null || point.Revision == long.MaxValue
+                ? destination(parsed) : throw new UsageException("give --revision or --time, not both");
+            SnapshotFiles.Check(into);
+
+            // The restore checks the directory again, but only after the download.
+            if (Directory.Exists(into.Data) && Directory.EnumerateFileSystemEntries(into.Data).Any(entry => Path.GetFileName(entry) != "lost+found"))
+            {
+                throw new UsageException($"--data {into.Data} is not empty. A restore never overwrites: name a new directory");
+            }
+
+            return RunAsync(session, (archive, catalogs) => Restore(session, archive, Only(catalogs), point, into, cancellationToken), cancellationToken);
+        });
+        return command;
+    }
+
+    /// <summary>Opens the target and lists its files. Turns a failure into a message and an exit code.</summary>
+    private Task<int> RunAsync(Session session, Func<BackupArchive, BackupCatalog[], int> run, CancellationToken cancellationToken) => Task.Run(() =>
+    {
+        ParseResult parsed = session.Parsed;
+        ClusterId? chosen = parsed.GetValue(_cluster) is not { } id ? null
+            : BackupArchive.ParseCluster(id) ?? throw new UsageException($"--source-cluster '{id}' is not a cluster id of 16 hexadecimal digits");
+        try
+        {
+            using BackupArchive archive = new(parsed.GetValue(_target)!, parsed.GetValue(_endpoint), parsed.GetValue(_keyFile), cancellationToken);
+            BackupCatalog[] catalogs = [.. (chosen is { } one ? [one] : archive.ListClusters()).Select(archive.List).Where(found => found.LastRevision > 0)];
+            return catalogs.Length > 0 ? run(archive, catalogs) : throw new BackupException(BackupError.NotFound,
+                $"{archive.Location} holds no backups{(chosen is null ? "" : $" of cluster {chosen}")}. Give the same target as in the nodes' --backup-to");
+        }
+        catch (BackupException failure)
+        {
+            session.Note(failure.Message);
+            return failure.Error switch
+            {
+                BackupError.InvalidArgument => ExitCode.Usage,
+                BackupError.NotFound => ExitCode.NotFound,
+                BackupError.Unreadable => ExitCode.CheckFailed,
+                _ => ExitCode.Unavailable,
+            };
+        }
+    }, cancellationToken);
+
+    private static async Task<int> ShowStatusAsync(Session session, CancellationToken cancellationToken)
+    {
+        BackupStatus status = await session.Client.BackupsAsync(cancellationToken: cancellationToken);
+        if (session.IsJson)
+        {
+            session.Print(Json.Line(status, ApiJson.Default.BackupStatus));
+        }
+        else if (status.Target is not null)
+        {
+            string archived = status.ArchivedRevision is { } revision ? $"archived up to revision {Number(revision)}" : "no backup yet";
+            session.Print($"{status.Target}: a backup every {ApiDuration.Format(status.IntervalMs ?? 0)}, {archived}\n");
+            PrintBackups(session, status.Backups);
+        }
+
+        if (status.Target is null || status.LastError is not null)
+        {
+            session.Note(status.LastError is { } error ? $"backups are failing: {error}" : "automatic backups are off. Start the nodes with --backup-to");
+        }
+
+        return status.LastError is not null ? ExitCode.CheckFailed : status.Target is null ? ExitCode.NotFound : ExitCode.Ok;
+    }
+
+    private static int List(Session session, BackupCatalog[] catalogs)
+    {
+        foreach (BackupCatalog catalog in catalogs)
+        {
+            if (session.IsJson)
+            {
+                session.Print(Json.Write(json => Write(json, catalog)) + "\n");
+                continue;
+            }
+
+            session.Print($"cluster {catalog.Cluster}: {Words.Count(catalog.Backups.Count, "backup")}, "
+                + $"{Words.Count(catalog.Changes.Count, "file")} of changes\n");
+            PrintBackups(session, catalog.Backups.Reverse()
+                .Select(file => new BackupInfo(file.Name + (file.IsVerified ? "" : " (not verified)"), file.Time, file.Revision, file.Bytes)));
+            PrintRanges(session, catalog);
+        }
+
+        return ExitCode.Ok;
+    }
+
+    private static int Verify(Session session, BackupArchive archive, BackupCatalog[] catalogs, CancellationToken cancellationToken)
+    {
+        bool isGood = true;
+        foreach (BackupCatalog catalog in catalogs)
+        {
+            ArchiveFile[] files = [.. catalog.Backups, .. catalog.Changes];
+            Action<int> progress = Progress(session, files, cancellationToken);
+            HashSet<ArchiveFile> bad = [.. files.Where(file => !IsIntact(session, archive, file, progress))];
+            BackupCatalog intact = new(catalog.Cluster, [.. catalog.Backups.Except(bad)], [.. catalog.Changes.Except(bad)]);
+            bool reachesEnd = intact.Ranges() is [.., var last] && last.LastRevision == catalog.LastRevision;
+            isGood &= bad.Count == 0 && reachesEnd;
+            if (session.IsJson)
+            {
+                session.Print(Json.Write(json =>
+                {
+                    Write(json, intact);
+                    Json.WriteTexts(json, "unreadable", bad.Select(file => file.Name));
+                }) + "\n");
+            }
+            else
+            {
+                session.Print($"cluster {catalog.Cluster}: {Number(files.Length - bad.Count)} of {Words.Count(files.Length, "file")} verified\n");
+                PrintRanges(session, intact);
+            }
+
+            if (!reachesEnd)
+            {
+                session.Note($"the newest revision of cluster {catalog.Cluster}, {Number(catalog.LastRevision)}, cannot be restored");
+            }
+        }
+
+        return isGood ? ExitCode.Ok : ExitCode.CheckFailed;
+    }
+
+    private static bool IsIntact(Session session, BackupArchive archive, ArchiveFile file, Action<int> progress)
+    {
+        try
+        {
+            archive.Verify(file, progress);
+            return true;
+        }
+        catch (BackupException damaged) when (damaged.Error == BackupError.Unreadable)
+        {
+            session.Note(damaged.Message);
+            return false;
+        }
+        catch (BackupException) when (!archive.List(file.Cluster).Backups.Any(backup => string.CompareOrdinal(backup.Name, file.Name) <= 0))
+        {
+            // A running node has pruned the file since the listing.
+            return true;
+        }
+    }
+
+    private static int Restore(
+        Session session, BackupArchive archive, BackupCatalog catalog, RestorePoint point, RestoreTarget into, CancellationToken cancellationToken)
+    {
+        IReadOnlyList<ArchiveFile> plan = catalog.Plan(point);
+        RestoredStore restored;
+        try
+        {
+            restored = archive.Restore(plan, point, Progress(session, plan, cancellationToken));
+        }
+        catch (BackupException damaged) when (damaged.Error == BackupError.Unreadable)
+        {
+            throw new BackupException(damaged.Error, $"{damaged.Message}. Nothing was written. kvctl backup verify shows what can be restored", damaged);
+        }
+
+        using KvStore store = restored.Store;
+        if (point.Revision == long.MaxValue && !(plan[^1].Time > point.Time) && !session.IsJson)
+        {
+            session.Note($"the archive ends at {ArchiveFile.Format(plan[^1].Time)}. If the cluster had later changes, they were not archived");
+        }
+
+        return SnapshotFiles.CreateCluster(session, into, catalog.Cluster, restored.LastEntry, catalog.LastRevision, store);
+    }
+
+    private static BackupCatalog Only(BackupCatalog[] catalogs) => catalogs is [var only] ? only : throw new UsageException(
+        "the target holds backups of several clusters. Choose one with --source-cluster: " + string.Join(", ", catalogs.Select(catalog =>
+            $"{catalog.Cluster} (last written at {ArchiveFile.Format(catalog.Backups.Concat(catalog.Changes).Max(file => file.Time))})")));
+
+    /// <summary>Parses a time. The zone is required, because a guess could be off by hours.</summary>
+    private static DateTime? ParseTime(string? text) => text is null ? null
+        : text is [.., 'Z'] or [.., '+' or '-', _, _, ':', _, _]
+            && DateTimeOffset.TryParse(text, CultureInfo.InvariantCulture, DateTimeStyles.None, out DateTimeOffset time) ? time.UtcDateTime
+        : throw new UsageException($"--time '{text}' is not a time with a zone, such as 2026-03-01T14:05:00Z or 2026-03-01T15:05:00+01:00");
+
+    /// <summary>Reports progress once a second, and stops the work when the user interrupts it.</summary>
+    private static Action<int> Progress(Session session, IEnumerable<ArchiveFile> files, CancellationToken cancellationToken)
+    {
+        (long totalBytes, long readBytes, long nextMs) = (files.Sum(file => file.Bytes), 0, Environment.TickCount64 + 1000);
+        return bytes =>
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            readBytes += bytes;
+            if (!session.IsJson && Environment.TickCount64 >= nextMs)
+            {
+                session.Note($"read {Number(readBytes >> 20)} of {Number(totalBytes >> 20)} MiB");
+                nextMs = Environment.TickCount64 + 1000;
+            }
+        };
+    }
+
+    private static void PrintBackups(Session session, IEnumerable<BackupInfo> backups) => Tables.Print(session.Io, ["time", "revision", "bytes", "name"],
+        backups.Select(backup => new[] { ArchiveFile.Format(backup.Time), Number(backup.Revision), Number(backup.Bytes), backup.Name }), "bytes", "name");
+
+    private static void PrintRanges(Session session, BackupCatalog catalog)
+    {
+        long end = 0;
+        foreach (RestorableRange range in catalog.Ranges())
+        {
+            session.Print(end == 0 || range.FirstRevision == end + 1 ? "" : $"gap:        revisions {Number(end + 1)} to {Number(range.FirstRevision - 1)}\n");
+            session.Print($"restorable: revisions {Number(range.FirstRevision)} to {Number(range.LastRevision)}, "
+                + $"from {ArchiveFile.Format(range.FirstTime)} to {ArchiveFile.Format(range.LastTime)}\n");
+            end = range.LastRevision;
+        }
+
+        session.Print(end == catalog.LastRevision ? "" : $"gap:        revisions {Number(end + 1)} to {Number(catalog.LastRevision)}\n");
+    }
+
+    private static void Write(Utf8JsonWriter json, BackupCatalog catalog)
+    {
+        json.WriteString("clusterId", catalog.Cluster.ToString());
+        json.WriteStartArray("backups");
+        foreach (ArchiveFile backup in catalog.Backups.Reverse())
+        {
+            json.WriteStartObject();
+            json.WriteString("name", backup.Name);
+            json.WriteString("time", backup.Time);
+            json.WriteNumber("revision", backup.Revision);
+            json.WriteNumber("bytes", backup.Bytes);
+            json.WriteBoolean("verified", backup.IsVerified);
+            json.WriteEndObject();
+        }
+
+        json.WriteEndArray();
+        json.WriteStartArray("restorable");
+        foreach (RestorableRange range in catalog.Ranges())
+        {
+            json.WriteStartObject();
+            json.WriteNumber("firstRevision", range.FirstRevision);
+            json.WriteString("firstTime", range.FirstTime);
+            json.WriteNumber("lastRevision", range.LastRevision);
+            json.WriteString("lastTime", range.LastTime);
+            json.WriteEndObject();
+        }
+
+        json.WriteEndArray();
+    }
+
+    private static string Number(long number) => number.ToString(CultureInfo.InvariantCulture);
+}

@@ -1,0 +1,76 @@
+using System.Text;
+using RaftStore.Backup;
+using RaftStore.Kv.Archive;
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Reads;
+using RaftStore.Kv.Store;
+using RaftStore.Node.Bootstrap;
+using RaftStore.Raft;
+using RaftStore.Raft.Protocol;
+
+namespace RaftStore.Kvctl.Tests.Backups;
+
+/// <summary>A store that backs itself up to a directory, one step at a time. Each step takes one second.</summary>
+internal sealed class ArchiveFixture(string target, string? keyFile = null, ulong cluster = 0xab) : IDisposable
+{
+    private static readonly DateTime Start = new(2026, 3, 1, 0, 0, 0, DateTimeKind.Utc);
+
+    private readonly KvStore _store = new();
+
+    public BackupArchive Archive { get; } = new(target, s3Endpoint: null, keyFile, CancellationToken.None);
+
+    public ClusterId Cluster => new(cluster);
+
+    private DateTime Now => Start.AddMilliseconds(_store.Current.ClusterTimeMs);
+
+    /// <summary>Puts new keys, one per revision.</summary>
+    public void Put(int count, int valueBytes = 1)
+    {
+        for (int i = 0; i < count; i++)
+        {
+            Apply(PutCommand.Encode(Encoding.UTF8.GetBytes($"key{_store.Current.Revision}"), new byte[valueBytes]));
+        }
+    }
+
+    /// <param name="afterWriting">Called with the file's path while the file is read back.</param>
+    public ArchiveFile Backup(Action<string>? afterWriting = null)
+    {
+        using KvReader reader = Open();
+        ArchiveFile file = new(Cluster, reader.View.Revision, Now, After: null, Archive.KeyId);
+        Archive.Write(file, Metadata(reader.View), content => reader.WriteSnapshot(content), _ => afterWriting?.Invoke(PathOf(file)));
+        return file;
+    }
+
+    public ArchiveFile Changes(long after)
+    {
+        using KvReader reader = Open();
+        ArchiveFile file = new(Cluster, reader.View.Revision, Now, after, Archive.KeyId);
+        Archive.Write(file, Metadata(reader.View),
+            content => _ = ChangeWriter.Write(reader, after, ArchiveFile.ToUnixMs(Now), (_, timeMs) => ArchiveFile.ToUnixMs(Start) + timeMs, content).Sum(),
+            _ => { });
+        return file;
+    }
+
+    public string PathOf(ArchiveFile file) => Path.Combine(target, file.Path);
+
+    public void Dispose()
+    {
+        _store.Dispose();
+        Archive.Dispose();
+    }
+
+    private static SnapshotMetadata Metadata(KvView view) =>
+        new(new EntryId(view.AppliedIndex, 1), view.ClusterTimeMs, InitialCluster.Create([("n1", "127.0.0.1:7501")]), LengthBytes: 0);
+
+    private KvReader Open()
+    {
+        Apply([]);
+        return _store.OpenReader()!;
+    }
+
+    private void Apply(ReadOnlySpan<byte> command)
+    {
+        _store.Apply(_store.Current.AppliedIndex + 1, _store.Current.ClusterTimeMs + 1000, command);
+        _store.Publish();
+    }
+}

@@ -1,0 +1,236 @@
+using RaftStore.Backup;
+using RaftStore.Kvctl.Tests.Fakes;
+
+namespace RaftStore.Kvctl.Tests.Backups;
+
+/// <summary><c>backup list</c>, <c>verify</c> and <c>restore</c> on a directory, and the files behind them.</summary>
+public sealed class BackupCommandTests : IDisposable
+{
+    private const int HeaderBytes = 40, ChunkBytes = (64 << 10) + 16;
+
+    private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("kvctl-test-");
+
+    private string Target => Path.Combine(_directory.FullName, "target");
+
+    private string Data => Path.Combine(_directory.FullName, "data");
+
+    public void Dispose() => _directory.Delete(recursive: true);
+
+    [Theory]
+    [InlineData("", "restored revision 11 of cluster 00000000000000ab: 10 keys")]
+    [InlineData("--revision 1", "restored revision 1 of")]
+    [InlineData("--revision 3", "restored revision 3 of cluster 00000000000000ab: 2 keys")]
+    [InlineData("--revision 10", "restored revision 10 of")]
+    [InlineData("--time 2026-03-01T00:00:03.5Z", "restored revision 3 of")]
+    [InlineData("--time 2026-03-01T01:00:03.123456789+01:00", "restored revision 3 of")]
+    [InlineData("--time 2030-01-01T00:00:00Z", "restored revision 11 of")]
+    public async Task Restore_PointInARange_RestoresThatRevision(string options, string expected)
+    {
+        WriteTwoRanges();
+
+        Shell.Ran ran = await RestoreAsync(options.Split(' ', StringSplitOptions.RemoveEmptyEntries));
+
+        Assert.True(ran.Code == 0, ran.Error);
+        Assert.StartsWith(expected, ran.Text, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("--revision 7", 1, "gap after revision 6. Choose one of these revisions: 1 to 6 (")]
+    [InlineData("--time 2026-03-01T00:00:10Z", 1, "gap after revision 6")]
+    [InlineData("--backup 0000000000000001-20260301T000001.000Z.snap", 1, "gap after revision 6")]
+    [InlineData("--revision 12", 1, "revision 12 was not archived")]
+    [InlineData("--time 2020-01-01T00:00:00Z", 1, "no verified backup at or before")]
+    [InlineData("--time 2026-03-01T00:00:03", 2, "not a time with a zone")]
+    [InlineData("--revision 3 --time 2026-03-01T00:00:03Z", 2, "not both")]
+    [InlineData("--source-cluster 00000000000000cd", 1, "holds no backups of cluster")]
+    public async Task Restore_PointThatCannotBeRestored_IsRefused(string options, int code, string error)
+    {
+        WriteTwoRanges();
+
+        AssertRefused(await RestoreAsync(options.Split(' ')), code, error);
+    }
+
+    [Fact]
+    public async Task ListAndVerify_Gap_IsShownAndFailsOnlyIfTheNewestChangesAreLost()
+    {
+        ArchiveFile newestBackup = WriteTwoRanges();
+
+        Assert.Contains("\ngap:        revisions 7 to 8\nrestorable: revisions 9 to 11, ", (await RunAsync("list", Target)).Text, StringComparison.Ordinal);
+        Assert.Equal(0, (await RunAsync("verify", Target)).Code);
+
+        File.Delete(Path.Combine(Target, newestBackup.Path));
+        AssertRefused(await RunAsync("verify", Target), 6, "11, cannot be restored");
+        AssertRefused(await RestoreAsync(), 1, "gap after revision 6");
+    }
+
+    [Fact]
+    public async Task Restore_DirectoryInUse_IsLeftUntouched()
+    {
+        WriteTwoRanges();
+        Assert.Equal(0, (await RestoreAsync()).Code);
+        string identity = await File.ReadAllTextAsync(Path.Combine(Data, "identity.json"));
+
+        Assert.Equal(2, (await RestoreAsync("--revision", "3")).Code);
+        Assert.Equal(identity, await File.ReadAllTextAsync(Path.Combine(Data, "identity.json")));
+    }
+
+    [Fact]
+    public async Task Restore_SeveralClusters_NeedsAChoice()
+    {
+        WriteTwoRanges();
+        using ArchiveFixture fork = new(Target, cluster: 0xcd);
+        fork.Backup();
+
+        AssertRefused(await RestoreAsync(), 2, "--source-cluster: 00000000000000ab (last written at 2026-03-01T00:00:15.000Z), 00000000000000cd");
+        Assert.Equal(0, (await RestoreAsync("--source-cluster", "00000000000000cd")).Code);
+    }
+
+    [Fact]
+    public async Task Restore_NewestBackupDamaged_FailsUntilAnOlderOneIsChosen()
+    {
+        using ArchiveFixture source = new(Target);
+        ArchiveFile older = source.Backup();
+        source.Put(3);
+        source.Changes(after: 1);
+        ArchiveFile newer = source.Backup();
+        Change(source.PathOf(newer), bytes => [.. bytes[..^100], (byte)~bytes[^100], .. bytes[^99..]]);
+
+        AssertRefused(await RestoreAsync(), 6, newer.Name);
+        AssertRefused(await RunAsync("verify", Target), 6, newer.Name);
+        Assert.StartsWith("restored revision 4 ", (await RestoreAsync("--backup", older.Name)).Text, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("flipped")]
+    [InlineData("truncated at a chunk")]
+    [InlineData("truncated to the header")]
+    [InlineData("reordered")]
+    [InlineData("extended")]
+    [InlineData("replaced by an older file")]
+    public async Task Restore_EncryptedFileTamperedWith_IsRefused(string how)
+    {
+        string key = KeyFile("key", 'a');
+        using ArchiveFixture source = new(Target, key);
+        source.Put(4, valueBytes: 70_000);
+        string older = source.PathOf(source.Backup());
+        Change(source.PathOf(source.Backup()), bytes => how switch
+        {
+            "flipped" => [.. bytes[..100_000], (byte)~bytes[100_000], .. bytes[100_001..]],
+            "truncated at a chunk" => bytes[..At(2)],
+            "truncated to the header" => bytes[..At(0)],
+            "reordered" => [.. bytes[..At(1)], .. bytes[At(2)..At(3)], .. bytes[At(1)..At(2)], .. bytes[At(3)..]],
+            "extended" => [.. bytes, 0],
+            _ => File.ReadAllBytes(older),
+        });
+
+        AssertRefused(await RestoreAsync("--key-file", key), 6, "is not authentic");
+
+        static int At(int chunk) => HeaderBytes + (chunk * ChunkBytes);
+    }
+
+    [Fact]
+    public async Task Restore_Encrypted_NeedsTheKeyOnAnyLine()
+    {
+        using ArchiveFixture source = new(Target, KeyFile("key", 'a'));
+        source.Backup();
+        source.Put(1);
+
+        Assert.Equal(-1, (await File.ReadAllBytesAsync(source.PathOf(source.Changes(after: 1)))).AsSpan().IndexOf("key1"u8));
+        AssertRefused(await RestoreAsync(), 6, "is encrypted. Give the key file");
+        AssertRefused(await RestoreAsync("--key-file", KeyFile("wrong", 'b')), 6, $"encrypted with key {source.Archive.KeyId}, which is not in the key file");
+        AssertRefused(await RestoreAsync("--key-file", KeyFile("empty")), 2, "openssl rand -hex 32");
+        Assert.Equal(0, (await RestoreAsync("--key-file", KeyFile("rotated", 'b', 'a'))).Code);
+    }
+
+    [Fact]
+    public async Task Restore_UnencryptedFileWithAKey_IsRefused()
+    {
+        WriteTwoRanges();
+
+        AssertRefused(await RestoreAsync("--key-file", KeyFile("key", 'a')), 6, "is not encrypted");
+    }
+
+    [Fact]
+    public void Write_TargetReturnsOtherBytes_LeavesNoBackup()
+    {
+        using ArchiveFixture source = new(Target);
+        source.Put(8, valueBytes: 70_000);
+
+        BackupException failure = Assert.Throws<BackupException>(() => source.Backup(path => Change(path, bytes => new byte[bytes.Length])));
+
+        Assert.Equal(BackupError.Unreadable, failure.Error);
+        Assert.Empty(Directory.GetFiles(Target, "*", SearchOption.AllDirectories));
+    }
+
+    [Fact]
+    public void Prune_KeepsTheNewestVerifiedBackupsAndTouchesNothingElse()
+    {
+        using ArchiveFixture source = new(Target), other = new(Target, cluster: 0xcd);
+        string[] foreign = [other.PathOf(other.Backup()), Path.Combine(Path.GetDirectoryName(source.PathOf(source.Backup()))!, "0-notes.txt")];
+        File.WriteAllText(foreign[1], "");
+        List<ArchiveFile> files = [];
+        for (int after = 1; after <= 4; after++)
+        {
+            source.Put(1);
+            files.AddRange(source.Changes(after), source.Backup());
+        }
+
+        File.Delete(source.PathOf(files[5]) + ".verified");
+        source.Archive.Prune(files[5], keep: 1, () => Assert.Fail("an unverified backup allows no pruning"));
+        source.Archive.Prune(files[7], keep: 2, () => { });
+
+        BackupCatalog left = source.Archive.List(source.Cluster);
+        Assert.Equal(files[3..].Select(file => file.Name), left.Backups.Concat(left.Changes).Select(file => file.Name).Order(StringComparer.Ordinal));
+        Assert.All(foreign, path => Assert.True(File.Exists(path), path));
+    }
+
+    [Fact]
+    public void RevisionClock_LateSamplesAndAnElection_DatesEachChangeByItsTerm()
+    {
+        RevisionClock clock = new();
+
+        clock.Sample(term: 1, revision: 2, clusterTimeMs: 100, nowMs: 5190);
+        clock.Sample(term: 1, revision: 3, clusterTimeMs: 300, nowMs: 5301);
+        clock.Sample(term: 1, revision: 3, clusterTimeMs: 300, nowMs: 9000);
+        clock.Sample(term: 2, revision: 5, clusterTimeMs: 310, nowMs: 5810);
+
+        Assert.Equal((5101, 5805), (clock.TimeOf(2, 100), clock.TimeOf(4, 305)));
+    }
+
+    private static void Change(string path, Func<byte[], byte[]> change) => File.WriteAllBytes(path, change(File.ReadAllBytes(path)));
+
+    private static Task<Shell.Ran> RunAsync(params string[] args) => Shell.RunAsync(["backup", .. args], [], isTerminal: false, _ => null);
+
+    private Task<Shell.Ran> RestoreAsync(params string[] options) => RunAsync(["restore", Target, "--data", Data, .. options]);
+
+    private void AssertRefused(Shell.Ran ran, int code, string error)
+    {
+        Assert.Contains(error, ran.Error, StringComparison.Ordinal);
+        Assert.Equal(code, ran.Code);
+        Assert.False(Directory.Exists(Data));
+    }
+
+    private string KeyFile(string name, params char[] keys)
+    {
+        string path = Path.Combine(_directory.FullName, name);
+        File.WriteAllLines(path, keys.Select(letter => new string(letter, 64)));
+        return path;
+    }
+
+    /// <summary>Revisions 1 to 6, in overlapping files, and 9 to 11. Revisions 2, 3 and 7 are made at seconds 2, 3 and 9.</summary>
+    /// <returns>The newer backup.</returns>
+    private ArchiveFile WriteTwoRanges()
+    {
+        using ArchiveFixture source = new(Target);
+        source.Backup();
+        source.Put(3);
+        source.Changes(after: 1);
+        source.Put(2);
+        source.Changes(after: 2);
+        source.Put(3);
+        ArchiveFile newer = source.Backup();
+        source.Put(2);
+        source.Changes(after: 9);
+        return newer;
+    }
+}

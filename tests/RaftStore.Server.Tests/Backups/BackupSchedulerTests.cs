@@ -1,0 +1,207 @@
+using System.Net.Http.Json;
+using RaftStore.Backup;
+using RaftStore.Cluster.Settings;
+using RaftStore.Contracts;
+using RaftStore.Kv.Store;
+using RaftStore.Storage.Files;
+
+namespace RaftStore.Server.Tests.Backups;
+
+/// <summary>Embedded servers that back up to a directory.</summary>
+public sealed class BackupSchedulerTests : IAsyncDisposable
+{
+    private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("raftstore-backups-");
+    private readonly HttpClient _client = new();
+    private readonly List<RaftStoreServer> _servers = [];
+
+    private string Target => Path.Combine(_directory.FullName, "target");
+
+    public async ValueTask DisposeAsync()
+    {
+        await Task.WhenAll(_servers.Select(server => server.DisposeAsync().AsTask()));
+        _client.Dispose();
+        _directory.Delete(recursive: true);
+    }
+
+    [Fact]
+    public async Task Cluster_LeaderStops_TheArchiveContinuesAndEveryNodeReportsIt()
+    {
+        RaftStoreServer[] nodes = await StartClusterAsync(Target, Target, Target);
+        await ArchivedAsync(nodes[0], await PutAsync(nodes[0]));
+        RaftStoreServer leader = nodes[await LeaderAsync(nodes[0])];
+        RaftStoreServer[] rest = [.. nodes.Except([leader])];
+
+        await PutAsync(leader);
+        await leader.StopAsync();
+        long last = await PutAsync(rest[0]);
+
+        Assert.All(await Task.WhenAll(rest.Select(node => ArchivedAsync(node, last))), status => Assert.NotNull(status.LastSuccess));
+        Assert.Equal(last, Assert.Single(Catalog().Ranges()).LastRevision);
+        Assert.Equal(last - 1, RestoredKeys());
+    }
+
+    [Fact]
+    public async Task Cluster_NodesWithTheirOwnDirectories_EachKeepsABackup()
+    {
+        RaftStoreServer[] nodes = await StartClusterAsync(Target, Target + "2");
+        await Task.WhenAll(nodes.Select(node => ArchivedAsync(node, 1)));
+
+        long last = await PutAsync(nodes[0]);
+
+        Assert.All(await Task.WhenAll(nodes.Select(node => ArchivedAsync(node, last))), status => Assert.Single(status.Backups));
+    }
+
+    [Fact]
+    public async Task Node_CompactedAndStoppedBetweenTwoArchives_LosesNothing()
+    {
+        RaftStoreServer node = await StartAsync(("backup-archive-interval", "1h"));
+        await ArchivedAsync(node, 1);
+        await Eventually.HoldsAsync("the settings are archived", () => Task.FromResult(Catalog().Changes.Count > 0));
+
+        long last = await PutAndCompactAsync(node);
+        await node.StopAsync();
+
+        Assert.Equal(last, Assert.Single(Catalog().Ranges()).LastRevision);
+        Assert.Equal(last - 1, RestoredKeys());
+    }
+
+    [Fact]
+    public async Task Target_FailsWhileHistoryIsCompacted_IsReportedAndLeavesAGapThatIsNotRestored()
+    {
+        RaftStoreServer node = await StartAsync();
+        long before = (await ArchivedAsync(node, await PutAsync(node))).ArchivedRevision!.Value;
+        string changes = Path.Combine(Target, Catalog().Cluster.ToString(), "changes");
+
+        // A file in place of the folder makes every write fail, even for root.
+        await Eventually.HoldsAsync("the folder is replaced", () => Task.FromResult(TryBlock(changes)));
+        await PutAsync(node);
+        await StatusAsync(node, "the failure is reported", status => status.LastError?.Contains(Target, StringComparison.Ordinal) == true);
+        Assert.Contains("\nraftstore_backup_failing 1\n", await _client.GetStringAsync(new Uri(node.ClientUrls[0], "/metrics")), StringComparison.Ordinal);
+        long last = await PutAndCompactAsync(node);
+        await ArchivedAsync(node, last);
+        File.Delete(changes);
+        await ArchivedAsync(node, last = await PutAsync(node));
+
+        Assert.Equal(last - 1, RestoredKeys());
+        Assert.Equal(BackupError.NotFound, Assert.Throws<BackupException>(() => Catalog().Plan(new RestorePoint(before + 1))).Error);
+    }
+
+    [Fact]
+    public async Task Node_ShortInterval_KeepsOnlyTheNewestBackups()
+    {
+        RaftStoreServer node = await StartAsync(("backup-interval", "1s"), ("backup-keep", "1"));
+        string first = (await ArchivedAsync(node, 1)).Backups[^1].Name;
+
+        await StatusAsync(node, "the first backup is pruned", status => status.Backups is [var only] && only.Name != first);
+    }
+
+    [Theory]
+    [InlineData("backup-to", "gs://bucket", "must be s3://BUCKET/PREFIX or a directory")]
+    [InlineData("backup-s3-endpoint", "http://localhost:9000", "because an S3 endpoint is given")]
+    [InlineData("backup-s3-endpoint", "localhost:9000", "is not a URL")]
+    [InlineData("backup-key-file", "/nowhere/key", "the key file cannot be read")]
+    public async Task Start_InvalidFlag_IsRefused(string flag, string value, string error)
+        => Assert.Contains(error, (await Assert.ThrowsAsync<SettingsException>(() => StartAsync((flag, value)))).Message, StringComparison.Ordinal);
+
+    private static bool TryBlock(string folder)
+    {
+        try
+        {
+            Directory.Move(folder, $"{folder}-{Guid.NewGuid()}");
+            File.WriteAllText(folder, "");
+            return true;
+        }
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
+        {
+            // The node has just created the folder again.
+            return false;
+        }
+    }
+
+    private async Task<RaftStoreServer> StartAsync(params (string Name, string Value)[] flags)
+    {
+        RaftStoreServerOptions options = new()
+        {
+            DataDirectory = "/data",
+            FileSystem = new MemoryFileSystem(),
+            Flags = { ["backup-to"] = Target, ["backup-archive-interval"] = "100ms" },
+        };
+        Array.ForEach(flags, flag => options.Flags[flag.Name] = flag.Value);
+        RaftStoreServer server = await RaftStoreServer.StartAsync(options);
+        _servers.Add(server);
+        return server;
+    }
+
+    private async Task<RaftStoreServer[]> StartClusterAsync(params string[] targets)
+    {
+        string cluster = string.Join(',', targets.Select((_, i) => $"n{i}=127.0.0.1:{Ports.Next()}"));
+        for (int i = 0; i < targets.Length; i++)
+        {
+            await StartAsync(("name", $"n{i}"), ("cluster", cluster), ("listen", $"http://127.0.0.1:{Ports.Next()}"), ("backup-to", targets[i]));
+        }
+
+        await Task.WhenAll(_servers.Select(server => server.WaitUntilReadyAsync())).WaitAsync(Eventually.Deadline);
+        return [.. _servers];
+    }
+
+    private async Task<int> LeaderAsync(RaftStoreServer node)
+    {
+        string? name = null;
+        await Eventually.HoldsAsync("there is a leader", async () =>
+            (name = (await _client.GetFromJsonAsync(new Uri(node.ClientUrls[0], "/v1/status"), ApiJson.Default.NodeStatus))!.Leader) is not null);
+        return name![1] - '0';
+    }
+
+    /// <summary>Puts a new key, so that revision N has N - 1 keys.</summary>
+    private async Task<long> PutAsync(RaftStoreServer node)
+    {
+        long revision = 0;
+        await Eventually.HoldsAsync("a put succeeds", async () =>
+        {
+            using HttpResponseMessage response = await _client.PutAsync(new Uri(node.ClientUrls[0], $"/v1/kv/{Guid.NewGuid()}"), null);
+            revision = response.IsSuccessStatusCode ? (await response.Content.ReadFromJsonAsync(ApiJson.Default.PutKeyResponse))!.Revision : 0;
+            return revision > 0;
+        });
+        return revision;
+    }
+
+    /// <summary>Compacts new revisions. Each later entry drops at least one of the compacted changes.</summary>
+    private async Task<long> PutAndCompactAsync(RaftStoreServer node)
+    {
+        await PutAsync(node);
+        await PutAsync(node);
+        using HttpResponseMessage response = await _client.PostAsJsonAsync(
+            new Uri(node.ClientUrls[0], "/v1/compact"), new CompactRequest(await PutAsync(node)), ApiJson.Default.CompactRequest);
+        response.EnsureSuccessStatusCode();
+        await PutAsync(node);
+        return await PutAsync(node);
+    }
+
+    private Task<BackupStatus> ArchivedAsync(RaftStoreServer node, long revision) =>
+        StatusAsync(node, $"revision {revision} is archived", status => status.ArchivedRevision >= revision);
+
+    private async Task<BackupStatus> StatusAsync(RaftStoreServer node, string what, Func<BackupStatus, bool> holds)
+    {
+        await node.WaitUntilReadyAsync().WaitAsync(Eventually.Deadline);
+        BackupStatus status = new();
+        await Eventually.HoldsAsync(what,
+            async () => holds(status = (await _client.GetFromJsonAsync(new Uri(node.ClientUrls[0], "/v1/backups"), ApiJson.Default.BackupStatus))!),
+            () => status.ToString());
+        return status;
+    }
+
+    private BackupArchive Open() => new(Target, s3Endpoint: null, keyFile: null, CancellationToken.None);
+
+    private BackupCatalog Catalog()
+    {
+        using BackupArchive archive = Open();
+        return archive.List(Assert.Single(archive.ListClusters()));
+    }
+
+    private long RestoredKeys()
+    {
+        using BackupArchive archive = Open();
+        using KvStore store = archive.Restore(Catalog().Plan(new RestorePoint()), new RestorePoint(), _ => { }).Store;
+        return store.Current.KeyCount;
+    }
+}
