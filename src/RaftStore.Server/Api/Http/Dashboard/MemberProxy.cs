@@ -87,7 +87,8 @@ internal sealed class MemberProxy(NodeService node, BodyReader bodies, CommonHea
             common.Apply(context.Response);
             context.Response.StatusCode = (int)response.StatusCode;
             context.Response.Headers.XContentTypeOptions = "nosniff";
-            WholeBody.Write(context.Response, response.Content.Headers.ContentType?.MediaType == "text/plain" ? "text/plain; charset=utf-8" : MediaTypes.Json,
+            FixedLengthBody.Write(context.Response,
+                response.Content.Headers.ContentType?.MediaType == "text/plain" ? "text/plain; charset=utf-8" : MediaTypes.Json,
                 await response.Content.ReadAsByteArrayAsync(context.RequestAborted));
             return null;
         }
