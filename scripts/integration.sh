@@ -27,16 +27,16 @@ readonly KUBERNETES_VERSION=1.34.3
 tools=$BUILD_DIR/tools
 export PATH=$tools/etcd/usr/bin:$PATH:$tools/kubernetes/bin:$tools/prometheus/usr/bin:/usr/sbin
 
-(($# > 0)) || set -- Dashboard Differential Kubernetes Monitoring Pods
+(($# > 0)) || set -- Backups Dashboard Differential Kubernetes Monitoring Pods
 filter=
 for suite; do
   case $suite in
-    Dashboard | Differential | Kubernetes | Monitoring | Pods) filter+="|FullyQualifiedName~Integration.$suite." ;;
+    Backups | Dashboard | Differential | Kubernetes | Monitoring | Pods) filter+="|FullyQualifiedName~Integration.$suite." ;;
     -h | --help)
       usage
       exit 0
       ;;
-    *) die "$USAGE" "There is no suite '$suite'. There are: Dashboard, Differential, Kubernetes, Monitoring, Pods." ;;
+    *) die "$USAGE" "There is no suite '$suite'. There are: Backups, Dashboard, Differential, Kubernetes, Monitoring, Pods." ;;
   esac
 done
 

@@ -18,6 +18,11 @@ public sealed class BackupArchive : IDisposable
 {
     private const string S3Scheme = "s3://";
 
+    /// <summary>A target that refuses deletions must not make the list of failed files grow forever. Retention deletes the others later.</summary>
+    private const int MaxFailedFiles = 1000;
+
+    // Files whose write or check failed, and that may still exist.
+    private readonly List<ArchiveFile> _failed = [];
     private readonly BackupTarget _target;
     private readonly BackupKeys? _keys;
 
@@ -88,9 +93,10 @@ public sealed class BackupArchive : IDisposable
     /// <param name="progress">Called while the file is read back.</param>
     public void Write(ArchiveFile file, SnapshotMetadata metadata, Action<IBufferWriter<byte>> write, Action<int> progress) => Use(() =>
     {
-        _target.Write(file.Path, _keys is null ? Encode : sink => _keys.Encrypt(file.Path, sink, Encode));
         try
         {
+            _target.Write(file.Path, _keys is null ? Encode : sink => _keys.Encrypt(file.Path, sink, Encode));
+
             // The content is not parsed again, because that needs a second copy of the leases. Its SHA-256 shows that the bytes are those that were written.
             Read(file, reader =>
             {
@@ -104,8 +110,14 @@ public sealed class BackupArchive : IDisposable
         }
         catch (BackupException failure)
         {
-            Discard(file);
-            throw new BackupException(failure.Error, $"a new file failed its check: {failure.Message}", failure);
+            // Some S3 servers keep the beginning of a failed upload. After a timeout, the deletion waits for the next listing.
+            _failed.Add(file);
+            if (failure.InnerException is not OperationCanceledException)
+            {
+                DeleteFailed();
+            }
+
+            throw;
         }
 
         if (file.After is null)
@@ -221,15 +233,17 @@ public sealed class BackupArchive : IDisposable
         }
     }
 
-    private void Discard(ArchiveFile file)
+    private void DeleteFailed()
     {
         try
         {
-            _target.Delete(file.Path);
+            _failed.ForEach(file => _target.Delete(file.Path));
+            _failed.Clear();
         }
         catch (Exception failure) when (failure is BackupException or IOException or UnauthorizedAccessException)
         {
-            // The caller reports why the file is useless. Retention deletes the file later.
+            // The caller reports why the write failed. The next listing tries again.
+            _failed.RemoveRange(0, Math.Max(0, _failed.Count - MaxFailedFiles));
         }
     }
 
@@ -237,8 +251,10 @@ public sealed class BackupArchive : IDisposable
     {
         (string Name, long Bytes)[] found = [.. _target.List(ArchiveFile.FolderOf(cluster, isFull), after)];
         HashSet<string> names = [.. found.Select(file => file.Name)];
+        HashSet<string> failed = [.. _failed.Select(file => file.Name)];
+        DeleteFailed();
         return found.OrderBy(file => file.Name, StringComparer.Ordinal).Select(file => ArchiveFile.Parse(cluster, file.Name, file.Bytes)).OfType<ArchiveFile>()
-            .Where(file => isFull == (file.After is null))
+            .Where(file => isFull == (file.After is null) && !failed.Contains(file.Name))
             .Select(file => isFull && names.Contains(file.Name + ArchiveFile.VerifiedSuffix) ? file with { IsVerified = true } : file).ToList();
     });
 

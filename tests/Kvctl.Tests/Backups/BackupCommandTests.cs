@@ -93,7 +93,7 @@ public sealed class BackupCommandTests : IDisposable
         source.Put(3);
         source.Changes(after: 1);
         ArchiveFile newer = source.Backup();
-        Change(source.PathOf(newer), bytes => [.. bytes[..^100], (byte)~bytes[^100], .. bytes[^99..]]);
+        Change(source.PathOf(newer), bytes => [.. bytes[..^100], (byte)(bytes[^100] ^ 1), .. bytes[^99..]]);
 
         AssertRefused(await RestoreAsync(), 6, newer.Name);
         AssertRefused(await RunAsync("verify", Target), 6, newer.Name);
@@ -115,7 +115,7 @@ public sealed class BackupCommandTests : IDisposable
         string older = source.PathOf(source.Backup());
         Change(source.PathOf(source.Backup()), bytes => how switch
         {
-            "flipped" => [.. bytes[..100_000], (byte)~bytes[100_000], .. bytes[100_001..]],
+            "flipped" => [.. bytes[..100_000], (byte)(bytes[100_000] ^ 1), .. bytes[100_001..]],
             "truncated at a chunk" => bytes[..At(2)],
             "truncated to the header" => bytes[..At(0)],
             "reordered" => [.. bytes[..At(1)], .. bytes[At(2)..At(3)], .. bytes[At(1)..At(2)], .. bytes[At(3)..]],

@@ -112,9 +112,10 @@ public sealed class S3BackupTests : IDisposable
             await PutAsync(client, "big/", count: 1, valueBytes: 1 << 20);
             await PutUntilEveryNodeFailsAsync(cluster, client);
 
-            Assert.Contains("restored revision 1 ", await KvctlAsync(["restore", .. source, "--data", $"{_directory}/old"]), StringComparison.Ordinal);
+            await KvctlAsync(["restore", .. source, "--revision", "1", "--data", $"{_directory}/old"]);
             await Programs.RunAsync("mount", "-o", "remount,size=64m", s3.DataPath);
             await StatusAsync(cluster, client, status => status is { LastError: null, Backups: [{ Revision: > 1 }] });
+            Assert.DoesNotContain(": 0 keys", await KvctlAsync(["restore", .. source, "--data", $"{_directory}/new"]), StringComparison.Ordinal);
         }
         finally
         {
