@@ -57,7 +57,9 @@ public sealed record SnapshotTransfer(long HeldBytes, long Bytes);
 /// <param name="Client">The URL for clients, if known.</param>
 /// <param name="Promote">If false, the new member stays a learner after it has caught up; absent means true.</param>
 /// <param name="Instance">Sent only by a node that adds itself: the id of its data directory, as 16 hexadecimal digits.</param>
-public sealed record AddMemberRequest(string Name, string Peer, string? Client = null, bool? Promote = null, string? Instance = null);
+/// <param name="Rejoin">Only with <paramref name="Instance"/>. If true, the node replaces a member that has the same name and peer address, but another data
+/// directory.</param>
+public sealed record AddMemberRequest(string Name, string Peer, string? Client = null, bool? Promote = null, string? Instance = null, bool? Rejoin = null);
 
 /// <summary>The body of <c>PATCH /v1/cluster/members/{member}</c>: a new peer address, a new client URL, or both.</summary>
 public sealed record UpdateMemberRequest(string? Peer = null, string? Client = null);

@@ -136,8 +136,8 @@ internal sealed class JoinClient : IDisposable
 
     private ByteArrayContent Body()
     {
-        AddMemberRequest member = new(
-            _settings.Name, _settings.PeerAdvertise, _settings.Advertise, Instance: _instance.ToString("x16", CultureInfo.InvariantCulture));
+        AddMemberRequest member = new(_settings.Name, _settings.PeerAdvertise, _settings.Advertise,
+            Instance: _instance.ToString("x16", CultureInfo.InvariantCulture), Rejoin: _settings.Rejoins ? true : null);
         ByteArrayContent content = new(JsonSerializer.SerializeToUtf8Bytes(member, ApiJson.Default.AddMemberRequest));
         content.Headers.ContentType = new MediaTypeHeaderValue("application/json");
         return content;

@@ -56,6 +56,10 @@ internal sealed record ServerSettings(FlagSet Flags)
         "How many new nodes --discover must find, including this one, before they bootstrap a cluster; the same number on all. If there are more, the first "
         + "by name are the initial members and the others join. Without it, this node only joins.");
 
+    public bool Rejoins { get; } = Flags.Switch("rejoin",
+        "With --join or --discover: if the data directory is empty, this node replaces the member that has its name and peer address. It gets a new id, and "
+        + "a majority of the members must be running. Without this flag, the node is refused until you run kvctl member replace.");
+
     public string Advertise { get; init; } = Flags.Text("advertise", "URL", "The URL of this node that clients are given.", "the first of --listen") ?? "";
 
     public string PeerAdvertise { get; init; } = Flags.Text("peer-advertise", "HOST:PORT",

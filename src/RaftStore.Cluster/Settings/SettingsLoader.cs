@@ -19,6 +19,11 @@ internal static class SettingsLoader
         ImmutableArray<string> join = Join(flags, given.Join, listed);
         DiscoverTarget? discover = Discover(flags, given.DiscoverUrl);
         bool joins = !join.IsEmpty || discover is not null;
+        if (given.Rejoins && !joins)
+        {
+            throw new SettingsException("--rejoin needs --join or --discover to find the cluster. Give one of them, or leave --rejoin out.");
+        }
+
         CheckName(flags, given.Name, listed);
         CheckSecurity(given);
         InitialMember? own = listed.FirstOrDefault(member => member.Name == given.Name);

@@ -69,6 +69,26 @@ internal sealed class MemberService(NodeHost host, Permissions permissions, Serv
             force ? null : () => replaces.IsNone ? _reachability.CheckNewAsync(added) : _reachability.CheckReplacementAsync(added, replaces));
     }
 
+    /// <summary>Adds a node that may have lost its data directory. The node replaces any member with the same name and peer address. It never takes over that
+    /// member's id, because it has forgotten the member's votes and log.</summary>
+    public async ValueTask<MemberOutcome> RejoinAsync(ServiceCall call, NewMember added)
+    {
+        // The check proves that the new directory, not the old one, is running at the member's address.
+        Func<ValueTask<Problem?>> check = () => _reachability.CheckNewAsync(added);
+        if (Members.Learners.FirstOrDefault(learner => learner.Instance != 0 && IsLost(learner)) is { } lost
+            && await ChangeAsync(call, new RemoveMember(lost.Id, Force: false), check) is { Problem: not null } failed)
+        {
+            return failed;
+        }
+
+        Configuration members = Members;
+        return members.Members.LastOrDefault(member => member.Name == added.Name) is { } voter && !members.IsLearner(voter.Id) && IsLost(voter)
+            ? await ChangeAsync(call, new AddLearner(added.Name, added.Peer, added.Client ?? "", added.AutoPromote, voter.Id, added.Instance), check)
+            : await AddAsync(call, added, NodeId.None, force: false);
+
+        bool IsLost(Member member) => member.Name == added.Name && member.PeerAddress == added.Peer && member.Instance != added.Instance;
+    }
+
     /// <summary>Changes a member's addresses. A null address stays unchanged.</summary>
     /// <param name="force">True to change the address even if a different node responds there.</param>
     public ValueTask<MemberOutcome> MoveAsync(ServiceCall call, NodeId id, string? peer, string? client, bool force)

@@ -5,7 +5,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Admin;
 
-/// <summary><c>member</c>: lists, adds, promotes, updates, removes, replaces and repairs members.</summary>
+/// <summary><c>member</c>: lists, adds, promotes, updates, removes, retains, replaces and repairs members.</summary>
 internal static class MemberCommand
 {
     public static Command Create() =>
@@ -16,6 +16,7 @@ internal static class MemberCommand
             CreatePromote(),
             CreateUpdate(),
             CreateRemove(),
+            CreateRetain(),
             CreateReplace(),
             MemberRepairCommand.Create(),
         };
@@ -114,6 +115,38 @@ internal static class MemberCommand
         {
             string id = await session.Client.Members.RemoveAsync(session.Parsed.GetValue(member)!, session.Parsed.GetValue(force), cancellationToken);
             PrintResult(session, "id", id, $"{session.Parsed.GetValue(member)} was removed");
+            return ExitCode.Ok;
+        });
+        return command;
+    }
+
+    private static Command CreateRetain()
+    {
+        var names = new Argument<string[]>("NAME") { Description = "The members that stay.", Arity = ArgumentArity.OneOrMore };
+        var command = new Command("retain",
+            "Removes all members except the named ones. It removes nothing unless the named members are healthy voters. It is safe to repeat.") { names };
+        command.SetAction(isWrite: true, async (session, cancellationToken) =>
+        {
+            string[] staying = [.. session.Parsed.GetValue(names)!.Distinct()];
+            ClusterStatus cluster = await GetClusterAsync(session, cancellationToken);
+
+            // Unreachable members go first, so that every step keeps a quorum. The leader goes last, so that leadership moves only once.
+            ClusterMember[] leaving = [.. cluster.Members.Where(member => !staying.Contains(member.Name))
+                .OrderBy(member => member.Healthy == true).ThenBy(member => member.Name == cluster.Leader)];
+            string[] unfit = [.. staying.Except(cluster.Members.Where(member => member is { Role: "voter", Healthy: true }).Select(member => member.Name))];
+            if (leaving.Length > 0 && (unfit.Length > 0 || staying.Length == 1))
+            {
+                session.Note("nothing was removed: " + (unfit.Length > 0
+                    ? $"every member that stays must be a healthy voter. Check {string.Join(", ", unfit)} with kvctl status"
+                    : "a single member survives no failure. If you want that, use kvctl member remove --force"));
+                return ExitCode.ConditionFailed;
+            }
+
+            foreach (ClusterMember member in leaving)
+            {
+                PrintResult(session, "id", await session.Client.Members.RemoveAsync(member.Id, force: false, cancellationToken), $"{member.Name} was removed");
+            }
+
             return ExitCode.Ok;
         });
         return command;

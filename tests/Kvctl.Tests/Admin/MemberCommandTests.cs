@@ -2,7 +2,7 @@ using RaftStore.Kvctl.Tests.Fakes;
 
 namespace RaftStore.Kvctl.Tests.Admin;
 
-/// <summary><c>member list</c> and <c>member replace</c>, with a replacement that has the name of the member that it replaces.</summary>
+/// <summary><c>member list</c>, <c>retain</c> and <c>replace</c>. A replacement has the name of the member that it replaces.</summary>
 public sealed class MemberCommandTests
 {
     private const string Cluster = """
@@ -22,6 +22,27 @@ public sealed class MemberCommandTests
         Assert.Equal(0, ran.Code);
         string leader = Assert.Single(ran.Text.Split('\n'), line => line.Contains("leader", StringComparison.Ordinal));
         Assert.Contains("h:11", leader, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("a b", 0, "5 4 3")]
+    [InlineData("a b c d e f", 0, "")]
+    [InlineData("a b e", 3, "")]
+    [InlineData("a b typo", 3, "")]
+    [InlineData("a", 3, "")]
+    public async Task Retain_NamedMembers_RemovesTheOthersOnlyIfThatIsSafe(string names, int code, string removedIds)
+    {
+        const string Five = """
+            {"leader":"c","members":[{"id":"1","name":"a","role":"voter","healthy":true},{"id":"2","name":"b","role":"voter","healthy":true},
+             {"id":"3","name":"c","role":"voter","healthy":true},{"id":"4","name":"d","role":"voter","healthy":true},
+             {"id":"5","name":"e","role":"voter","healthy":false}]}
+            """;
+        using var server = new ScriptedServer(request => Reply.Json(200, request.Method == "DELETE" ? """{"id":"0"}""" : Five));
+
+        Shell.Ran ran = await Shell.RunAsync(server, ["member", "retain", .. names.Split(' ')]);
+
+        IEnumerable<string> removed = server.Requests.Where(request => request.Method == "DELETE").Select(request => request.Target.Split('/')[^1]);
+        Assert.Equal((code, removedIds), (ran.Code, string.Join(' ', removed)));
     }
 
     [Fact]

@@ -214,6 +214,7 @@ public sealed class SettingsLoaderTests : IDisposable
     [InlineData("--name n4 --join x:1", "use http://HOST:PORT")]
     [InlineData("--name n1 --join http://x:1 --cluster n1=127.0.0.1:7501", "contradict each other")]
     [InlineData("--discover dns://x:1", "--name is missing")]
+    [InlineData("--rejoin", "--rejoin needs --join or --discover")]
     [InlineData("--bootstrap-expect 3", "--bootstrap-expect needs --discover")]
     [InlineData("--name a --discover dns://x:1 --bootstrap-expect 0", "--bootstrap-expect '0' must be a whole number from 1 to 15")]
     [InlineData("--name a --discover dns://x:1 --bootstrap-expect 16", "from 1 to 15")]

@@ -22,6 +22,11 @@ internal static class MembersJson
             return JsonBody.Invalid("'name' must be 1 to 63 letters, digits, '.', '_' or '-', starting with a letter or a digit.");
         }
 
+        if (body.Rejoin == true && instance == 0)
+        {
+            return JsonBody.Invalid("'rejoin' needs 'instance'. To replace another member, use POST /v1/cluster/members/{member}/replace.");
+        }
+
         return problem ?? (hasValidInstance ? null : JsonBody.Invalid("'instance' must be 16 hexadecimal digits."));
     }
 
