@@ -9,34 +9,36 @@
 #                 and targets that hang, die or fill up
 #   Differential  random calls to etcd and to RaftStore must get equal responses;
 #                 SEED=N and SEQUENCES=N choose them
+#   Helm          installs the chart, and runs its pods in network namespaces;
+#                 needs root
 #   Kubernetes    kubeadm's checks, kube-apiserver and the controller manager
 #   Pods          nodes in network namespaces: DNS names, IPv4 and IPv6,
 #                 certificates, nginx and HAProxy; needs root
 #   Monitoring    Prometheus scrapes a cluster, and runs our alerts and queries;
 #                 traces arrive over OTLP
 #
-# Programs on the PATH are used first. Kubernetes comes from conda-forge, which
-# needs micromamba, and etcd and Prometheus from Debian unstable; all go into
-# .build/tools. As root on Debian, the small tools are installed with apt-get.
+# Programs on the PATH are used first. Kubernetes and Helm come from conda-forge,
+# which needs micromamba, and etcd and Prometheus from Debian unstable; all go
+# into .build/tools. As root on Debian, apt-get installs the small tools.
 # A test whose program is still missing is skipped, and says so.
-# RAFTSTORE=PATH runs another build of the server in Kubernetes and Pods.
+# RAFTSTORE=PATH runs another build of the server in Helm, Kubernetes and Pods.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-readonly KUBERNETES_VERSION=1.34.3
+readonly KUBERNETES_VERSION=1.34.3 HELM_VERSION=4.2.0
 tools=$BUILD_DIR/tools
-export PATH=$tools/etcd/usr/bin:$PATH:$tools/kubernetes/bin:$tools/prometheus/usr/bin:/usr/sbin
+export PATH=$tools/etcd/usr/bin:$PATH:$tools/kubernetes/bin:$tools/helm/bin:$tools/prometheus/usr/bin:/usr/sbin
 
-(($# > 0)) || set -- Backups Dashboard Differential Kubernetes Monitoring Pods
+(($# > 0)) || set -- Backups Dashboard Differential Helm Kubernetes Monitoring Pods
 filter=
 for suite; do
   case $suite in
-    Backups | Dashboard | Differential | Kubernetes | Monitoring | Pods) filter+="|FullyQualifiedName~Integration.$suite." ;;
+    Backups | Dashboard | Differential | Helm | Kubernetes | Monitoring | Pods) filter+="|FullyQualifiedName~Integration.$suite." ;;
     -h | --help)
       usage
       exit 0
       ;;
-    *) die "$USAGE" "There is no suite '$suite'. There are: Backups, Dashboard, Differential, Kubernetes, Monitoring, Pods." ;;
+    *) die "$USAGE" "There is no suite '$suite'. There are: Backups, Dashboard, Differential, Helm, Kubernetes, Monitoring, Pods." ;;
   esac
 done
 
@@ -66,7 +68,7 @@ if ! has_current_etcd; then
     die 1 "Install etcd 3.5 or later (https://etcd.io/docs/latest/install/), and put it on the PATH."
 fi
 
-if [[ $* == *Kubernetes* ]] && ! { has kubeadm && has kube-apiserver && has kube-controller-manager; }; then
+if [[ $* == *Kubernetes* || $* == *Helm* ]] && ! { has kubeadm && has kube-apiserver && has kube-controller-manager; }; then
   has micromamba || die 1 "Install micromamba (https://mamba.readthedocs.io), or put kubeadm, kube-apiserver and kube-controller-manager on the PATH."
   say "Installing Kubernetes $KUBERNETES_VERSION …"
   micromamba create -q -y -p "$tools/kubernetes" -c conda-forge "kubernetes-server=$KUBERNETES_VERSION" "kubernetes-node=$KUBERNETES_VERSION"
@@ -77,7 +79,13 @@ if [[ $* == *Monitoring* ]] && ! { has prometheus && has promtool; }; then
   unpack_unstable "$tools/prometheus" prometheus promtool || die 1 "Install Prometheus (https://prometheus.io/download/), and put it on the PATH."
 fi
 
-if [[ $* == *Pods* && $(id -u) == 0 ]] && has apt-get; then
+if [[ $* == *Helm* ]] && ! { has helm && has kubectl; }; then
+  has micromamba || die 1 "Install micromamba (https://mamba.readthedocs.io), or put helm and kubectl on the PATH."
+  say "Installing Helm $HELM_VERSION …"
+  micromamba create -q -y -p "$tools/helm" -c conda-forge "kubernetes-helm=$HELM_VERSION" "kubernetes-client=$KUBERNETES_VERSION"
+fi
+
+if [[ ($* == *Pods* || $* == *Helm*) && $(id -u) == 0 ]] && has apt-get; then
   missing=()
   for pair in ip:iproute2 nft:nftables curl:curl openssl:openssl nginx:nginx haproxy:haproxy; do
     has "${pair%:*}" || missing+=("${pair#*:}")

@@ -10,11 +10,14 @@ internal sealed class ControlPlane : IDisposable
 {
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("raftstore-kubernetes-");
     private readonly int _port = Ports.Next();
-    private ServerProcess? _apiServer, _controllers;
+    private ServerProcess? _apiServer, _controllers, _scheduler;
     private HttpClient _admin = null!;
 
     /// <summary>The directory of kubeadm's certificates.</summary>
     public string Pki => $"{_directory}/pki";
+
+    /// <summary>A configuration file for clients. The API server permits every request.</summary>
+    public string Kubeconfig => $"{_directory}/controller-manager.conf";
 
     private string Logs =>
         string.Join("\n\n", new[] { _apiServer, _controllers }.Select(one => string.Join('\n', (one?.Output ?? "").Split('\n').TakeLast(15))));
@@ -25,6 +28,8 @@ internal sealed class ControlPlane : IDisposable
         await Programs.RunAsync("kubeadm", "init", "phase", "certs", "all", "--config", await plane.WriteConfigAsync("{}"));
         await Programs.RunAsync("kubeadm", "init", "phase", "kubeconfig", "controller-manager", "--config", await plane.WriteConfigAsync("{}"),
             "--kubeconfig-dir", plane._directory.FullName);
+        string kubeconfig = await File.ReadAllTextAsync(plane.Kubeconfig);
+        await File.WriteAllTextAsync(plane.Kubeconfig, kubeconfig.Replace("192.0.2.1:6443", $"127.0.0.1:{plane._port}", StringComparison.Ordinal));
         SocketsHttpHandler handler = new() { MaxConnectionsPerServer = 32 };
         handler.SslOptions.CertificateChainPolicy = new X509ChainPolicy
         {
@@ -66,11 +71,14 @@ internal sealed class ControlPlane : IDisposable
     }
 
     /// <summary>Without leader election it outlives a restart of the API server, with the revisions that it remembers.</summary>
-    public void StartControllers() => _controllers = ServerProcess.StartProgram(
+    public void StartControllers(string controllers = "deployment,replicaset") => _controllers = ServerProcess.StartProgram(
     [
-        "kube-controller-manager", $"--kubeconfig={_directory}/controller-manager.conf", $"--master={_admin.BaseAddress}", "--leader-elect=false",
-        "--secure-port=0", "--controllers=deployment,replicaset,serviceaccount,garbagecollector",
+        "kube-controller-manager", $"--kubeconfig={Kubeconfig}", "--leader-elect=false", "--secure-port=0",
+        $"--controllers={controllers},serviceaccount,garbagecollector",
     ]);
+
+    public void StartScheduler() =>
+        _scheduler = ServerProcess.StartProgram(["kube-scheduler", $"--kubeconfig={Kubeconfig}", "--leader-elect=false", "--secure-port=0"]);
 
     public async Task<HttpStatusCode> SendAsync(HttpMethod method, string path, object? body = null)
     {
@@ -118,6 +126,7 @@ internal sealed class ControlPlane : IDisposable
 
     public void Dispose()
     {
+        _scheduler?.Dispose();
         _controllers?.Dispose();
         _apiServer?.Dispose();
         _admin?.Dispose();

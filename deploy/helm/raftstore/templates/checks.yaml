@@ -1,0 +1,25 @@
+{{- /* Rules that the schema cannot express with a helpful message. This file renders nothing. */}}
+{{- if eq .Values.insecure (not (empty .Values.tls.secretName)) }}
+{{- fail "Set either tls.secretName (a secret with tls.crt, tls.key and ca.crt) or insecure=true, but not both. See docs/kubernetes.md." }}
+{{- end }}
+
+{{- if ne (hasPrefix "/" .Values.backup.to) (not (empty .Values.backup.claimName)) }}
+{{- fail "For backups to a volume, set both backup.to (a path) and backup.claimName (a ReadWriteMany claim). For S3, leave backup.claimName empty." }}
+{{- end }}
+
+{{- if and .Values.restore.enabled (or (empty .Values.backup.to) (gt (int .Values.replicas) 1)) }}
+{{- fail "A restore needs backup.to and replicas=1, because each pod would restore its own cluster. To scale up afterwards, set restore.enabled=false." }}
+{{- end }}
+
+{{- /* A removed member's data directory can never join again, so a new pod must not get that volume. */}}
+{{- $previous := include "raftstore.previousReplicas" . | int }}
+{{- $left := list }}
+{{- range untilStep $previous (int .Values.replicas) 1 }}
+{{- $claim := printf "data-%s-%d" (include "raftstore.name" $) . }}
+{{- if and $previous (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $claim) }}
+{{- $left = append $left $claim }}
+{{- end }}
+{{- end }}
+{{- with $left }}
+{{- fail (printf "The volumes of removed members still exist. Delete them, then upgrade again: kubectl -n %s delete pvc %s" $.Release.Namespace (join " " .)) }}
+{{- end }}

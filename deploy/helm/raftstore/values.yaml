@@ -1,0 +1,108 @@
+# docs/kubernetes.md explains how to install, scale and repair a cluster.
+
+# The number of members: 1, 3, 5, 7 or 9. Change it with helm upgrade, not with kubectl scale.
+replicas: 3
+
+image:
+  repository: raftstore
+  # Default: the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  # Names of secrets.
+  pullSecrets: []
+
+# Set either tls.secretName or insecure.
+tls:
+  # A secret with tls.crt, tls.key and ca.crt. All pods use it, for clients and for each other.
+  secretName: ""
+  # "required": every client needs a certificate from ca.crt.
+  # "optional": a password or a token is enough. Enable authentication first.
+  clientAuth: required
+
+# Runs without TLS. Anyone who can reach a pod can then read and write everything, and impersonate a member.
+insecure: false
+
+# A secret whose key "token" holds a token with the permission "members". You need it only if authentication is on and TLS is off.
+membersTokenSecret: ""
+
+# A node uses three quarters of the memory limit, and derives the store's quota from that. See docs/capacity.md.
+resources:
+  requests:
+    cpu: 250m
+  limits:
+    memory: 1Gi
+
+# Kubernetes does not allow changes to these values after the installation.
+persistence:
+  # At least three times the store, plus 1 GiB.
+  size: 8Gi
+  # Default: the cluster's default class. Every write waits for this disk, so use SSDs.
+  storageClass: ""
+
+# Whether the scheduler must ("required") or should ("preferred") spread the pods.
+spread:
+  # At most one pod on each Kubernetes node.
+  nodes: required
+  # Equal numbers of pods in all zones. With "required", nodes without a zone label get no pod.
+  zones: preferred
+
+backup:
+  # s3://BUCKET/PREFIX, or an absolute path at which claimName is mounted. Empty means no backups.
+  to: ""
+  # The values of --backup-interval and --backup-keep. Default: the server's defaults.
+  interval: ""
+  keep: ""
+  # The URL of an S3 service other than AWS.
+  s3Endpoint: ""
+  # A secret with AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and any other AWS_* variables.
+  credentialsSecret: ""
+  # A secret whose key "key" holds the encryption key. Empty means no encryption.
+  keySecret: ""
+  # For a path: an existing ReadWriteMany claim. All pods mount it, because any of them may become the leader.
+  claimName: ""
+
+# Restores the backups in backup.to into an empty volume. Needs replicas=1. Turn it off again when you scale up.
+restore:
+  enabled: false
+  # More flags for kvctl backup restore, such as --revision=41.
+  args: []
+
+# The service for clients.
+service:
+  type: ClusterIP
+  annotations: {}
+
+# Needs the Prometheus operator.
+serviceMonitor:
+  enabled: false
+  interval: 15s
+  # The labels by which your Prometheus selects service monitors.
+  labels: {}
+
+clusterDomain: cluster.local
+# "[::]" listens on IPv4 and IPv6. Use 0.0.0.0 if the kernel has no IPv6.
+listenAddress: "[::]"
+# More host names by which clients reach the service without TLS.
+allowedHosts: []
+
+# More flags and variables for the server, such as --log-format=json. See docs/reference/flags.md.
+extraArgs: []
+extraEnv: []
+
+# An existing service account, for example one with an IAM role for backups.
+serviceAccountName: ""
+podAnnotations: {}
+podLabels: {}
+nodeSelector: {}
+tolerations: []
+priorityClassName: ""
+
+# On OpenShift, set runAsUser, runAsGroup and fsGroup to null.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault

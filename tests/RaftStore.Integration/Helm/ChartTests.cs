@@ -1,0 +1,188 @@
+using System.Text.Json.Nodes;
+using System.Text.RegularExpressions;
+
+namespace RaftStore.Integration.Helm;
+
+/// <summary>Installs the chart and operates it as <c>docs/kubernetes.md</c> says.</summary>
+public sealed class ChartTests : IAsyncDisposable
+{
+    private const string Chart = "deploy/helm/raftstore";
+
+    // The API server needs a definition to accept a service monitor. This one accepts any fields.
+    private const string ServiceMonitors = """
+        kubectl create -f - <<END
+        apiVersion: apiextensions.k8s.io/v1
+        kind: CustomResourceDefinition
+        metadata: {name: servicemonitors.monitoring.coreos.com}
+        spec:
+          group: monitoring.coreos.com
+          scope: Namespaced
+          names: {kind: ServiceMonitor, plural: servicemonitors}
+          versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]
+        END
+        kubectl wait --for=condition=Established crd --all
+        """;
+
+    private static readonly string[] Passwords = ["KVCTL_PASSWORD=long and secret", "KVCTL_NEW_PASSWORD=long and secret"];
+
+    private readonly TestKubernetes _kubernetes = new();
+    private string[] _login = [];
+
+    [Theory]
+    [InlineData("", "either tls.secretName")]
+    [InlineData("insecure=true,tls.secretName=tls", "not both")]
+    [InlineData("insecure=true,replicas=4", "replicas")]
+    [InlineData("insecure=true,replicaCount=5", "replicaCount")]
+    [InlineData("insecure=true,resources.limits.memory=null", "memory")]
+    [InlineData("insecure=true,backup.to=/backups", "backup.claimName")]
+    [InlineData("insecure=true,backup.to=bucket", "backup")]
+    [InlineData("insecure=true,backup.to=s3://bucket,restore.enabled=true", "replicas=1")]
+    public async Task Values_ThatCannotWork_AreRefused(string values, string advice)
+    {
+        Requires.Programs("helm");
+
+        (int code, string output) = await Programs.TryRunAsync("helm", "template", $"{Repository.Root}/{Chart}", $"--set={values}");
+
+        Assert.True(code != 0 && output.Contains(advice, StringComparison.Ordinal), output);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Cluster_ScaledUpAndDownAndWithALostVolume_KeepsItsData(bool hasTlsAndUsers)
+    {
+        await _kubernetes.StartAsync();
+        await _kubernetes.RunAsync(hasTlsAndUsers ? Guide("Install with TLS") : ServiceMonitors);
+        string notes = await UpgradeAsync(hasTlsAndUsers ? "tls.secretName=raftstore-tls" : "insecure=true,serviceMonitor.enabled=true");
+        await HasVotersAsync("1 2 3");
+        await KvctlAsync(0, "put", "k", "kept", "--endpoints", Regex.Match(notes, @"https?://\S+:7400").Value);
+        Assert.Equal("abc", string.Concat((await GetAsync("pods", "{.items[*].spec.nodeName}")).Split(' ').Select(node => node[0]).Order()));
+        await _kubernetes.RunAsync("kubectl wait pdb/raftstore --for='jsonpath={.status.disruptionsAllowed}=1'");
+        await (hasTlsAndUsers ? EnableUsersAsync() : ScrapeAsync());
+
+        // Scaling restarts no other pod, and can remove the leader.
+        string pods = await GetAsync("pods", "{.items[*].metadata.uid}");
+        await UpgradeAsync("replicas=5");
+        await HasVotersAsync("1 2 3 4 5");
+        await KvctlAsync(0, "transfer", "raftstore-4");
+        notes = await UpgradeAsync("replicas=3");
+        await HasVotersAsync("1 2 3");
+        await _kubernetes.RunAsync("kubectl wait --for=delete pod/raftstore-3 pod/raftstore-4");
+        Assert.Equal(pods, await GetAsync("pods", "{.items[*].metadata.uid}"));
+
+        // The leader dies and loses its volume. Nobody runs kvctl.
+        await KvctlAsync(0, "transfer", "raftstore-2");
+        _kubernetes.Kubelet.Crash("raftstore-2");
+        await _kubernetes.RunAsync(Guide("A lost volume"));
+        await HasVotersAsync("1 2 6");
+        Assert.Equal("kept", await KvctlAsync(2, "get", "k", "--consistency", "stale"));
+
+        string deletion = Regex.Match(notes, "kubectl .* delete pvc .*").Value;
+        Assert.EndsWith("data-raftstore-3 data-raftstore-4", deletion, StringComparison.Ordinal);
+        Assert.Contains(deletion, (await _kubernetes.TryRunAsync(HelmCommand("replicas=5"))).Output, StringComparison.Ordinal);
+        await _kubernetes.RunAsync(deletion);
+        await UpgradeAsync("replicas=5");
+        await HasVotersAsync("1 2 6 7 8");
+        Assert.Equal("kept", await KvctlAsync(4, "get", "k", "--consistency", "stale"));
+    }
+
+    [Fact]
+    public async Task Cluster_WithMembersDown_RefusesUnsafeSteps()
+    {
+        await _kubernetes.StartAsync();
+        await UpgradeAsync("insecure=true");
+        await KvctlAsync(0, "put", "k", "kept");
+        await EnableUsersAsync();
+
+        // Without TLS, pods join with a token. Adding it restarts every pod.
+        string token = await KvctlAsync(0, "token", "create", "members", "--role", "members");
+        await _kubernetes.RunAsync($"kubectl create secret generic members --from-literal=token={token}");
+        await UpgradeAsync("membersTokenSecret=members");
+        await UpgradeAsync("replicas=5");
+        await HasVotersAsync("1 2 3 4 5");
+
+        // A member that would stay is down.
+        _kubernetes.Kubelet.Crash("raftstore-1");
+        await Eventually.HoldsAsync(
+            "the leader notices", async () => (await TryKvctlAsync(0, "member", "list")).Output.Contains("unreachable", StringComparison.Ordinal));
+        Assert.NotEqual(0, (await _kubernetes.TryRunAsync(HelmCommand("replicas=3"))).Code);
+        Assert.Contains("Check raftstore-1 with kvctl status", _kubernetes.Kubelet.Logs, StringComparison.Ordinal);
+        Assert.Equal("5", await GetAsync("statefulset/raftstore", "{.spec.replicas}"));
+        await _kubernetes.RunAsync("kubectl delete pod raftstore-1");
+        await HasVotersAsync("1 2 3 4 5");
+
+        // A rollback removes members too.
+        await _kubernetes.RunAsync("helm rollback raftstore 2 --wait --timeout 2m");
+        await HasVotersAsync("1 2 3");
+
+        // A majority loses its volumes. The empty pods neither form a cluster nor get a vote.
+        _kubernetes.Kubelet.Crash("raftstore-1");
+        _kubernetes.Kubelet.Crash("raftstore-2");
+        await _kubernetes.RunAsync("kubectl delete --wait=false pvc data-raftstore-1 data-raftstore-2; kubectl delete pod raftstore-1 raftstore-2");
+        await Eventually.HoldsAsync("both wait", () => Task.FromResult(Enumerable.Range(1, 2).All(
+            pod => _kubernetes.Kubelet.LogOf($"raftstore-{pod}").Contains("waiting to join", StringComparison.Ordinal))), () => _kubernetes.Kubelet.Logs);
+        Assert.Equal("False False", await GetAsync("pod raftstore-1 raftstore-2", "{.items[*].status.conditions[0].status}"));
+        await _kubernetes.RunAsync(Guide("A lost majority") + "kubectl rollout status statefulset/raftstore --timeout=2m");
+        Assert.Equal("kept", await KvctlAsync(2, "get", "k"));
+
+        // That procedure used kubectl scale, which must not lock Helm out.
+        await _kubernetes.RunAsync("kubectl delete pvc data-raftstore-3 data-raftstore-4");
+        await UpgradeAsync("replicas=5");
+    }
+
+    public ValueTask DisposeAsync() => _kubernetes.DisposeAsync();
+
+    /// <summary>The first shell block of a section of the guide.</summary>
+    private static string Guide(string heading) => Repository.Read("docs/kubernetes.md").Split($"## {heading}\n")[1].Split("```sh\n")[1].Split("```")[0];
+
+    private static string HelmCommand(string values) => $"helm upgrade --install raftstore {Chart} --reuse-values --wait --timeout 2m --set {values}";
+
+    /// <returns>The chart's notes.</returns>
+    private Task<string> UpgradeAsync(string values) => _kubernetes.RunAsync(HelmCommand(values));
+
+    private Task<string> GetAsync(string what, string path) => _kubernetes.RunAsync($"kubectl get {what} -o 'jsonpath={path}'");
+
+    private Task<(int Code, string Output)> TryKvctlAsync(int pod, params string[] arguments) =>
+        _kubernetes.Kubelet.ExecAsync($"raftstore-{pod}", Passwords, ["kvctl", .. arguments, .. _login]);
+
+    private async Task<string> KvctlAsync(int pod, params string[] arguments)
+    {
+        (int code, string output) = await TryKvctlAsync(pod, arguments);
+        Assert.True(code == 0, $"kvctl {string.Join(' ', arguments)} exited with {code}:\n{output}\n{_kubernetes.Kubelet.Logs}");
+        return output;
+    }
+
+    /// <summary>Waits until the members have these ids, and all are healthy voters.</summary>
+    private Task HasVotersAsync(string ids)
+    {
+        (int Code, string Output) list = default;
+        return Eventually.HoldsAsync($"the voters are {ids}", async () => (list = await TryKvctlAsync(0, "member", "list", "-o", "json")).Code == 0
+            && string.Join(' ', JsonNode.Parse(list.Output)!["members"]!.AsArray()
+                .Select(member => (string?)member!["role"] == "voter" && (bool?)member["healthy"] == true ? member["id"] : "-")) == ids,
+            () => $"{list.Output}\n{_kubernetes.Kubelet.Logs}");
+    }
+
+    private async Task EnableUsersAsync()
+    {
+        foreach (string line in Guide("Users").Split('\n', StringSplitOptions.RemoveEmptyEntries))
+        {
+            await KvctlAsync(0, line.Split(" -- kvctl ")[1].Split(' '));
+        }
+
+        _login = ["--user", "admin"];
+    }
+
+    // Finds the targets as the Prometheus operator would.
+    private async Task ScrapeAsync()
+    {
+        JsonNode monitor = JsonNode.Parse(await GetAsync("servicemonitor/raftstore", "{.spec}"))!;
+        string selector = string.Join(',', monitor["selector"]!["matchLabels"]!.AsObject().Select(label => $"{label.Key}={label.Value}"));
+        string port = await GetAsync($"endpointslices -l {selector}", $"{{.items[0].ports[?(@.name==\"{monitor["endpoints"]![0]!["port"]}\")].port}}");
+        string[] addresses = (await GetAsync($"endpointslices -l {selector}", "{.items[*].endpoints[*].addresses[0]}")).Split(' ');
+        Assert.Equal(3, addresses.Length);
+        foreach (string address in addresses)
+        {
+            Assert.Contains("raftstore_", await _kubernetes.Network.RunAsync("curl", "-fsS", $"http://{address}:{port}/metrics"), StringComparison.Ordinal);
+        }
+    }
+}

@@ -1,0 +1,71 @@
+using RaftStore.Integration.Kubernetes;
+using RaftStore.Integration.Pods;
+
+namespace RaftStore.Integration.Helm;
+
+/// <summary>A real API server, controller manager and scheduler, with six nodes in three zones. A <see cref="FakeKubelet"/> runs the pods. The namespace
+/// enforces the restricted pod security standard.</summary>
+internal sealed class TestKubernetes : IAsyncDisposable
+{
+    public const string Namespace = "store";
+
+    private readonly PodNetwork _network = new(Families.IPv4, FakeKubelet.MaxPods);
+    private ControlPlane? _plane;
+    private Store? _store;
+    private FakeKubelet? _kubelet;
+
+    public FakeKubelet Kubelet => _kubelet!;
+
+    public PodNetwork Network => _network;
+
+    public async Task StartAsync()
+    {
+        Requires.NetworkNamespaces();
+        Requires.Programs("helm", "kubectl", "kubeadm", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "etcd", "nsenter", "curl", "openssl");
+        await _network.CreateAsync();
+        _plane = await ControlPlane.CreateAsync();
+        _store = new Store(_plane.Pki, isEtcd: true);
+        await _store.StartAsync(Store.Nodes);
+
+        // That plugin taints a new node until a kubelet reports.
+        await _plane.StartApiServerAsync(_store, "--disable-admission-plugins=TaintNodesByCondition");
+        _plane.StartControllers("statefulset,job,endpointslice,disruption,persistentvolume-binder,pvc-protection");
+        _plane.StartScheduler();
+        foreach (string node in new[] { "a1", "a2", "b1", "b2", "c1", "c2" })
+        {
+            Dictionary<string, string> labels = new() { ["kubernetes.io/hostname"] = node, ["topology.kubernetes.io/zone"] = node[..1] };
+            await _plane.CreateAsync(
+                "/api/v1/nodes", new { metadata = new { name = node, labels }, status = new { allocatable = new { cpu = "8", memory = "32Gi", pods = "9" } } });
+        }
+
+        await RunAsync($"""
+            kubectl config set-context --current --namespace {Namespace}
+            kubectl create namespace {Namespace}
+            kubectl label namespace {Namespace} pod-security.kubernetes.io/enforce=restricted
+            ln -s '{Repository.Root}/deploy' deploy
+            """);
+        _kubelet = new FakeKubelet(_plane, _network);
+    }
+
+    /// <summary>Runs a shell script in a directory that has a link to <c>deploy</c>. It stops at the first error.</summary>
+    public Task<(int Code, string Output)> TryRunAsync(string script) => Programs.TryRunAsync(
+        "env", "-C", _network.Directory, $"HOME={_network.Directory}", $"KUBECONFIG={_plane!.Kubeconfig}", "sh", "-ec", script);
+
+    /// <summary>Runs a shell script that must succeed, and returns its output.</summary>
+    public async Task<string> RunAsync(string script)
+    {
+        (int code, string output) = await TryRunAsync(script);
+        Assert.True(code == 0, $"{script}\nexited with {code}:\n{output}\n{(await TryRunAsync("kubectl get pods,pvc,jobs")).Output}\n{_kubelet?.Logs}");
+        return output;
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        using (_plane)
+        using (_store)
+        using (_network)
+        {
+            await (_kubelet?.DisposeAsync() ?? default);
+        }
+    }
+}
