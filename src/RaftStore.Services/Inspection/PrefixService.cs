@@ -21,7 +21,7 @@ internal sealed class PrefixService(TimeProvider? time = null) : IDisposable
     /// <summary>Enough for a few open dashboards.</summary>
     private const int MaxCached = 8;
 
-    /// <summary>A scan pauses after this many keys, which take about a quarter of a millisecond, so that requests do not wait for a core.</summary>
+    /// <summary>A scan pauses after this many keys, which take less than a millisecond, so that requests do not wait for a core.</summary>
     private const int KeysPerSlice = 4096;
 
     /// <summary>A page ends once its keys have this many bytes.</summary>
