@@ -16,6 +16,8 @@
 #                 certificates, nginx and HAProxy; needs root
 #   Monitoring    Prometheus scrapes a cluster, and runs our alerts and queries;
 #                 traces arrive over OTLP
+#   Install       follows docs/install.md on three Debian systems with systemd;
+#                 needs root and scripts/package.sh, so it runs only if named
 #
 # Programs on the PATH are used first. Kubernetes and Helm come from conda-forge,
 # which needs micromamba, and etcd and Prometheus from Debian unstable; all go
@@ -33,12 +35,12 @@ export PATH=$tools/etcd/usr/bin:$PATH:$tools/kubernetes/bin:$tools/helm/bin:$too
 filter=
 for suite; do
   case $suite in
-    Backups | Dashboard | Differential | Helm | Kubernetes | Monitoring | Pods) filter+="|FullyQualifiedName~Integration.$suite." ;;
+    Backups | Dashboard | Differential | Helm | Install | Kubernetes | Monitoring | Pods) filter+="|FullyQualifiedName~Integration.$suite." ;;
     -h | --help)
       usage
       exit 0
       ;;
-    *) die "$USAGE" "There is no suite '$suite'. There are: Backups, Dashboard, Differential, Helm, Kubernetes, Monitoring, Pods." ;;
+    *) die "$USAGE" "There is no suite '$suite'. There are: Backups, Dashboard, Differential, Helm, Install, Kubernetes, Monitoring, Pods." ;;
   esac
 done
 
@@ -109,6 +111,13 @@ if [[ $* == *Backups* ]]; then
     say "Installing SeaweedFS and rclone …"
     micromamba create -q -y -p "$tools/s3" -c conda-forge seaweedfs=4.18 rclone=1.73.3
   fi
+fi
+
+if [[ $* == *Install* ]]; then
+  ((EUID == 0)) || die 1 "The suite Install needs root."
+  [[ -d $REPO/dist ]] || die 1 "The suite Install tests the package in dist/: run scripts/package.sh first."
+  require_packages iproute2 nftables systemd-container
+  bootstrap_debian "$tools/debian" --variant=apt --include=systemd-sysv,openssh-server
 fi
 
 require_dotnet

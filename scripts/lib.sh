@@ -33,6 +33,35 @@ require_dotnet() {
     die "$WRAPPER_FAILED" "dotnet is not on the PATH: install the .NET 10 SDK (https://dotnet.microsoft.com/download), then run this again."
 }
 
+# Makes sure that Debian packages are installed. Only root gets them installed; others are told what is missing.
+require_packages() {
+  local package missing=()
+  command -v apt-get >/dev/null 2>&1 || die 1 "This needs Debian, with the packages: $*."
+  for package; do
+    [[ $(dpkg-query -W -f '${db:Status-Status}' "$package" 2>/dev/null) == installed ]] || missing+=("$package")
+  done
+  ((${#missing[@]} > 0)) || return 0
+  ((EUID == 0)) || die 1 "Some tools are missing: sudo apt-get install ${missing[*]}"
+  say "Installing ${missing[*]} …"
+  apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
+}
+
+# Writes Debian 12 to directory $1, unless that exists. The other arguments are options of mmdebstrap.
+bootstrap_debian() {
+  [[ ! -d $1 ]] || return 0
+  require_packages mmdebstrap debian-archive-keyring
+  say "Downloading Debian 12 into $1 …"
+  rm -rf "$1.tmp"
+  mkdir -p "${1%/*}"
+  mmdebstrap --quiet "${@:2}" bookworm "$1.tmp" && mv "$1.tmp" "$1"
+}
+
+# This machine's architecture, as .NET names it.
+host_arch() { if [[ $(uname -m) =~ ^(aarch64|arm64)$ ]]; then echo arm64; else echo x64; fi; }
+
+# The directory of the native programs for architecture $1.
+native_dir() { if [[ $1 == "$(host_arch)" ]]; then echo "$BUILD_DIR/native"; else echo "$BUILD_DIR/native-$1"; fi; }
+
 # Builds quietly. The compiler takes a third less time if the runtime does not profile it.
 dotnet_build() { DOTNET_TieredPGO=0 dotnet build -v quiet -nologo "$@"; }
 

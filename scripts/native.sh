@@ -3,33 +3,46 @@
 # checks them: it starts a node, puts a key and gets it. Any warning of the
 # compilers is an error. Needs clang or gcc, and takes several minutes.
 #
-#   scripts/native.sh [--no-build]
+#   scripts/native.sh [--no-build] [arm64]
 #
 #   --no-build   only checks the programs that are already there
+#   arm64        on x64 Debian: cross-compiles into .build/native-arm64, and
+#                runs the check under qemu
 #
 # PORT=N uses the ports N and N+1; the default is 7480.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-refuse_extra native.sh 1 "${@:1}"
-case ${1:-} in
-  "" | --no-build) ;;
-  -h | --help) usage && exit 0 ;;
-  *) die "$USAGE" "Unknown option '$1'; see scripts/native.sh --help." ;;
-esac
+build=true arch=$(host_arch)
+for argument; do
+  case $argument in
+    --no-build) build=false ;;
+    arm64 | "$(host_arch)") arch=$argument ;;
+    -h | --help) usage && exit 0 ;;
+    *) die "$USAGE" "Unknown option '$argument'; see scripts/native.sh --help." ;;
+  esac
+done
 
-out=$BUILD_DIR/native
+out=$(native_dir "$arch")
 port=${PORT:-7480}
 [[ $port =~ ^[1-9][0-9]{0,4}$ && $port -le 65534 ]] || die "$USAGE" "PORT=$port is not a number from 1 to 65534."
+
+target=(--use-current-runtime) runner=(env)
+if [[ $arch != "$(host_arch)" ]]; then
+  require_packages clang gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user
+  # The programs load OpenSSL at run time, and the cross compiler's libraries do not include it.
+  bootstrap_debian "$BUILD_DIR/tools/arm64" --mode=chrootless --variant=extract --architectures=arm64 --include=libc6,libssl3
+  target=(--runtime linux-arm64 -p:ObjCopyName=aarch64-linux-gnu-objcopy) runner=(qemu-aarch64 -L "$BUILD_DIR/tools/arm64")
+fi
 
 publish() {
   local program log=$BUILD_DIR/native.log
   # An incremental build would not repeat the native compiler's warnings.
   rm -rf "$out" "$REPO"/src/{raftstore,kvctl}/obj/Release/*/*/native
   for program in raftstore kvctl; do
-    say "Publishing $program …"
+    say "Publishing $program for $arch …"
     # The native compiler's packages depend on the platform, so they stay out of the lock files in git.
-    if ! dotnet publish "$REPO/src/$program" -c Release --use-current-runtime -p:PublishAot=true -p:RunAnalyzers=false \
+    if ! dotnet publish "$REPO/src/$program" -c Release "${target[@]}" -p:PublishAot=true -p:RunAnalyzers=false \
       -p:NuGetLockFilePath=obj/native.lock.json -p:RestoreLockedMode=false -o "$out" -nologo -v minimal >"$log" 2>&1 ||
       grep -qE 'warning( [A-Z]+[0-9]+)? ?:|will always throw' "$log"; then
       cat "$log" >&2
@@ -38,7 +51,7 @@ publish() {
   done
 }
 
-if [[ -z ${1:-} ]]; then
+if $build; then
   require_dotnet
   with_build_lock publish
 fi
@@ -48,11 +61,11 @@ fi
 if (exec 3<>"/dev/tcp/127.0.0.1/$port") 2>/dev/null; then die 1 "Port $port is in use: set PORT to another."; fi
 
 work=$(mktemp -d)
-"$out/raftstore" --data "$work/data" --listen "http://127.0.0.1:$port" --peer-listen "127.0.0.1:$((port + 1))" >"$work/log" 2>&1 &
+"${runner[@]}" "$out/raftstore" --data "$work/data" --listen "http://127.0.0.1:$port" --peer-listen "127.0.0.1:$((port + 1))" >"$work/log" 2>&1 &
 pid=$!
 trap '[[ -z $pid ]] || { kill -KILL "$pid" && wait "$pid"; } 2>/dev/null || true; rm -rf "$work"' EXIT
 
-kvctl() { "$out/kvctl" --endpoints "http://127.0.0.1:$port" "$@"; }
+kvctl() { "${runner[@]}" "$out/kvctl" --endpoints "http://127.0.0.1:$port" "$@"; }
 fail() { die 1 "$1 The node's log:"$'\n'"$(<"$work/log")"; }
 
 tries=0

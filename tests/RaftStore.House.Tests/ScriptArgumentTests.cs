@@ -22,6 +22,7 @@ public sealed class ScriptArgumentTests : IDisposable
     [InlineData("mutants.sh", "--nosuch")]
     [InlineData("native.sh", "--nosuch")]
     [InlineData("vendor-ui.sh", "--nosuch")]
+    [InlineData("package.sh", "--nosuch")]
     [InlineData("cluster.sh", "nosuch")]
     [InlineData("cluster.sh", "heal", "1")]
     public async Task Script_WrongArgument_IsRefusedBeforeTheBuild(string script, params string[] arguments)
@@ -40,6 +41,7 @@ public sealed class ScriptArgumentTests : IDisposable
     [InlineData("mutants.sh")]
     [InlineData("simulate.sh")]
     [InlineData("native.sh")]
+    [InlineData("package.sh")]
     [InlineData("cluster.sh")]
     [InlineData("netns-cluster.sh")]
     public async Task Help_OfScript_IsPrintedWithoutABuild(string script)

@@ -4,7 +4,7 @@ namespace RaftStore.TestKit;
 public static class Repository
 {
     private static readonly string[] SkippedDirectories = ["bin", "obj", ".git", ".build", ".cluster", ".vs", ".idea", "TestResults",
-        "BenchmarkDotNet.Artifacts"];
+        "BenchmarkDotNet.Artifacts", "dist"];
 
     /// <summary>The directory that holds the solution.</summary>
     public static string Root { get; } = FindRoot();
