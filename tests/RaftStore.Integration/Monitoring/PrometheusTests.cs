@@ -48,8 +48,8 @@ public sealed class PrometheusTests(ITestOutputHelper output)
         TestNode survivor = await cluster.LeaderAsync();
         using EtcdCaller etcd = new(new Uri(survivor.ClientAddress), lifetimeMinutes: 10);
         List<string> queries = [.. DashboardQueries(), .. (await prometheus.RulesAsync()).SelectMany(SelectorsOf).Distinct(), .. EtcdQueries];
-        queries.RemoveAll(query => query.Contains("raftstore_backup_", StringComparison.Ordinal));
         int count = queries.Count;
+        await prometheus.ReturnsDataAsync("raftstore_backup_last_success_timestamp_seconds > 0");
         await cluster.HoldsAsync("Prometheus has seen requests", () => RequestAndQueryAsync("sum(rate(raftstore_grpc_requests_total{code=\"OK\"}[1m])) > 0"));
         Assert.False(await prometheus.HasDataAsync("ALERTS{alertstate=\"firing\"}"));
 
@@ -86,7 +86,8 @@ public sealed class PrometheusTests(ITestOutputHelper output)
             string certificates = Path.Combine(cluster.Directory, "certs");
             node.Start([
                 "env", $"RAFTSTORE_PEER_TLS_CA={certificates}/ca.crt", $"RAFTSTORE_PEER_TLS_CERT={certificates}/{node.Name}-peer.crt",
-                $"RAFTSTORE_PEER_TLS_KEY={certificates}/{node.Name}-peer.key", $"RAFTSTORE_AUDIT_LOG={node.DataPath}.audit"]);
+                $"RAFTSTORE_PEER_TLS_KEY={certificates}/{node.Name}-peer.key", $"RAFTSTORE_AUDIT_LOG={node.DataPath}.audit",
+                $"RAFTSTORE_BACKUP_TO={cluster.Directory}/backups"]);
         }
 
         return cluster.AllReadyAsync();

@@ -24,8 +24,7 @@ public sealed class MonitoringFilesTests
         string[] used = Find(path, @"\b((?:raftstore|process|dotnet)_\w+?)(?:_bucket)?\b");
 
         Assert.NotEmpty(used);
-        Assert.Empty(used.Where(name => !name.StartsWith("raftstore_backup_", StringComparison.Ordinal))
-            .Except(Find("docs/reference/metrics.md", @"\n\| `(\w+)`")));
+        Assert.Empty(used.Except(Find("docs/reference/metrics.md", @"\n\| `(\w+)`")));
     }
 
     private static string[] Find(string path, string pattern) => [.. Regex.Matches(Repository.Read(path), pattern).Select(match => match.Groups[1].Value)];
