@@ -200,15 +200,39 @@ public sealed class MembershipTests
     }
 
     [Fact]
-    public async Task Joining_WithATakenName_Exits3()
+    public async Task Rejoin_AfterLosingTheDirectoryAsVoterAndAsLearner_GetsANewId()
+    {
+        using TestCluster cluster = await TestCluster.StartAsync(3);
+        (TestNode member, TestNode lost) = (cluster.Nodes[0], cluster.Nodes[2]);
+        await cluster.PutAsync(member, "k", "kept");
+        lost.Kill();
+
+        // An earlier replacement lost its directory too, before it could catch up.
+        string learner = $$"""{"name":"n3","peer":"{{lost.PeerAddress}}","instance":"0000000000000007"}""";
+        await cluster.HoldsAsync("n3 has a replacement",
+            async () => (await member.Http.SendJsonAsync(HttpMethod.Post, "/v1/cluster/members/n3/replace", learner)).Status == 200);
+        using ServerProcess empty = ServerProcess.Start(["--name", "n3", "--data", lost.DataPath + "-empty", "--listen", lost.ClientAddress,
+            "--peer-listen", lost.PeerAddress, "--join", member.ClientAddress, "--rejoin"]);
+
+        await Eventually.HoldsAsync("the third n3 has replaced both", async () => await member.Http.JsonAsync("/v1/cluster") is { } status
+            && status.GetProperty("members").EnumerateArray().Select(one => $"{one.GetProperty("id")} {one.GetProperty("role")}").ToArray()
+                is ["1 voter", "2 voter", "5 voter"], () => empty.Output);
+        Assert.Equal("kept", (await cluster.GetAsync(lost, "k")).Value);
+    }
+
+    // --rejoin does not help, because the member has another peer address.
+    [Theory]
+    [InlineData]
+    [InlineData("--rejoin")]
+    public async Task Joining_WithATakenName_Exits3(params string[] flags)
     {
         using TestCluster cluster = await TestCluster.StartAsync(1);
         using var wiped = new TestNode(cluster, "n1") { Joins = cluster.Nodes[0].ClientAddress };
         wiped.DataPath += "-empty";
 
-        wiped.Start();
+        using ServerProcess process = ServerProcess.Start([.. wiped.Arguments, .. flags]);
 
-        Assert.Equal(3, await wiped.Process.ExitCodeAsync());
-        Assert.Contains("already has that name", wiped.Output, StringComparison.Ordinal);
+        Assert.Equal(3, await process.ExitCodeAsync());
+        Assert.Contains("already has that name", process.Output, StringComparison.Ordinal);
     }
 }
