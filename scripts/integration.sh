@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs RaftStore with real programs, and installs those that are missing. All
-# suites together take about 25 minutes on two cores.
+# suites together take up to an hour on two cores.
 #
 #   scripts/integration.sh [SUITE...]
 #
@@ -18,6 +18,8 @@
 #                 traces arrive over OTLP
 #   Install       follows docs/install.md on three Debian systems with systemd;
 #                 needs root and scripts/package.sh, so it runs only if named
+#   Upgrade       a rolling upgrade from an older commit, and the way back;
+#                 FROM=COMMIT chooses one with a lower rules version
 #
 # Programs on the PATH are used first. Kubernetes and Helm come from conda-forge,
 # which needs micromamba, and etcd and Prometheus from Debian unstable; all go
@@ -31,16 +33,16 @@ readonly KUBERNETES_VERSION=1.34.3 HELM_VERSION=4.2.0
 tools=$BUILD_DIR/tools
 export PATH=$tools/etcd/usr/bin:$PATH:$tools/kubernetes/bin:$tools/helm/bin:$tools/prometheus/usr/bin:/usr/sbin
 
-(($# > 0)) || set -- Backups Dashboard Differential Helm Kubernetes Monitoring Pods
+(($# > 0)) || set -- Backups Dashboard Differential Helm Kubernetes Monitoring Pods Upgrade
 filter=
 for suite; do
   case $suite in
-    Backups | Dashboard | Differential | Helm | Install | Kubernetes | Monitoring | Pods) filter+="|FullyQualifiedName~Integration.$suite." ;;
+    Backups | Dashboard | Differential | Helm | Install | Kubernetes | Monitoring | Pods | Upgrade) filter+="|FullyQualifiedName~Integration.$suite." ;;
     -h | --help)
       usage
       exit 0
       ;;
-    *) die "$USAGE" "There is no suite '$suite'. There are: Backups, Dashboard, Differential, Helm, Install, Kubernetes, Monitoring, Pods." ;;
+    *) die "$USAGE" "There is no suite '$suite'. There are: Backups, Dashboard, Differential, Helm, Install, Kubernetes, Monitoring, Pods, Upgrade." ;;
   esac
 done
 
@@ -120,8 +122,31 @@ if [[ $* == *Install* ]]; then
   bootstrap_debian "$tools/debian" --variant=apt --include=systemd-sysv,openssh-server
 fi
 
+# Builds the server of a commit into $2. The sources are unpacked outside this checkout, whose build settings must not apply.
+build_commit() (
+  sources=$(mktemp -d)
+  trap 'rm -rf "$sources"' EXIT
+  git archive "$1" | tar -x -C "$sources"
+  cd "$sources"
+  project=src/raftstore
+  [[ -d $project ]] || project=src/RaftStore.Server
+  dotnet_build "$project" -c Release -p:RunAnalyzers=false -o "$sources/out" >&2
+  mkdir -p "${2%/*}"
+  mv "$sources/out" "$2"
+)
+
 require_dotnet
 cd "$REPO"
+if [[ $* == *Upgrade* ]]; then
+  # The oldest commit with today's file formats.
+  from=$(git rev-parse -q --verify "${FROM:-e202373}^{commit}") || die 1 "This clone lacks the commit ${FROM:-e202373}. Run 'git fetch --unshallow'."
+  export OLD_RAFTSTORE=$tools/raftstore-$from/raftstore.dll
+  if [[ ! -f $OLD_RAFTSTORE ]]; then
+    say "Building ${from:0:7} …"
+    build_commit "$from" "${OLD_RAFTSTORE%/*}"
+  fi
+fi
+
 say "Building …"
 with_build_lock dotnet_build tests/RaftStore.Integration -c Release >&2
 etcd --version | sed -n 1p

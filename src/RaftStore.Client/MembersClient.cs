@@ -77,6 +77,15 @@ public sealed class MembersClient
         return (await _runner.RunAsync(call, cancellationToken)).Read(ApiJson.Default.TransferLeadershipResponse).Leader ?? "";
     }
 
+    /// <summary>Finalizes a rolling upgrade: raises the rules version to the newest that the members support. Older builds cannot run in the cluster
+    /// afterwards. Repeating the call changes nothing.</summary>
+    /// <exception cref="RaftStoreException">Status 409: a member is down or not upgraded. Status 404: the responding node predates this call.</exception>
+    public async Task<FinalizeUpgradeResponse> FinalizeUpgradeAsync(CancellationToken cancellationToken = default)
+    {
+        ApiRequest call = ApiRequest.Write(HttpMethod.Post, "/v1/cluster/finalize").WithJson(new(), ApiJson.Default.FinalizeUpgradeRequest);
+        return (await _runner.RunAsync(call with { IsRepeatable = true }, cancellationToken)).Read(ApiJson.Default.FinalizeUpgradeResponse);
+    }
+
     private static string Forced(bool force) => force ? "?force=true" : "";
 
     private static string Target(string member) => $"{MembersTarget}/{Uri.EscapeDataString(member)}";

@@ -47,6 +47,8 @@ namespace RaftStore.Contracts;
 [JsonSerializable(typeof(MemberChangeResponse))]
 [JsonSerializable(typeof(TransferLeadershipRequest))]
 [JsonSerializable(typeof(TransferLeadershipResponse))]
+[JsonSerializable(typeof(FinalizeUpgradeRequest))]
+[JsonSerializable(typeof(FinalizeUpgradeResponse))]
 [JsonSerializable(typeof(NodeStatus))]
 [JsonSerializable(typeof(StartupStatus))]
 [JsonSerializable(typeof(BackupStatus))]

@@ -28,6 +28,7 @@ public sealed record ClusterStatus(
 /// <param name="CaughtUp">Only for a learner: whether it could be promoted now.</param>
 /// <param name="AutoPromote">Only for a learner: whether the leader promotes it once it has caught up.</param>
 /// <param name="Replaces">Only for a learner: the id of the member to remove when the learner is promoted, or null.</param>
+/// <param name="Version">The member's program version when the responding node last connected to it; absent if unknown.</param>
 public sealed record ClusterMember(
     string Id,
     string Name,
@@ -44,7 +45,8 @@ public sealed record ClusterMember(
     SnapshotTransfer? Snapshot = null,
     bool? CaughtUp = null,
     bool? AutoPromote = null,
-    [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? Replaces = null);
+    [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? Replaces = null,
+    string? Version = null);
 
 /// <summary>The progress of a snapshot that is sent to a member.</summary>
 /// <param name="HeldBytes">Bytes that the member has received.</param>
@@ -85,6 +87,14 @@ public sealed record TransferLeadershipRequest(string? To = null);
 
 /// <summary>Names the leader after a leadership transfer.</summary>
 public sealed record TransferLeadershipResponse([property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? Leader);
+
+/// <summary>The body of <c>POST /v1/cluster/finalize</c>: an empty object. A JSON body is required, because a foreign web page cannot send one.</summary>
+public sealed record FinalizeUpgradeRequest;
+
+/// <summary>The response to <c>POST /v1/cluster/finalize</c>. The two versions are equal if there was nothing to finalize.</summary>
+/// <param name="RulesVersion">The rules version that the cluster uses now.</param>
+/// <param name="PreviousRulesVersion">The rules version before the request.</param>
+public sealed record FinalizeUpgradeResponse(int RulesVersion, int PreviousRulesVersion);
 
 /// <summary>The progress of the repair of a quarantined member.</summary>
 /// <param name="Stage"><c>waiting</c>, <c>receiving</c> or <c>loading</c> (the leader's snapshot), <c>lifting</c> (the quarantine), or <c>done</c>.</param>

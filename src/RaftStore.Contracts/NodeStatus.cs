@@ -25,6 +25,7 @@ namespace RaftStore.Contracts;
 /// <param name="Repair">Present only while a quarantined node is being repaired.</param>
 /// <param name="StateHash">The hash at the index given by <c>at</c>, or else at the last applied multiple of 1,000; null if none yet.</param>
 /// <param name="Detail">What the starting node is doing or waiting for; absent once it has started.</param>
+/// <param name="Time">The node's wall clock, in UTC.</param>
 public sealed record NodeStatus(
     string? Id = null, string? Name = null, string? ClusterId = null, string? Phase = null, string? Role = null, long Term = 0,
     [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? Leader = null,
@@ -35,11 +36,20 @@ public sealed record NodeStatus(
     IReadOnlyList<CertificateInfo>? Certificates = null, MemoryUse? Memory = null, SyncLatency? SyncLatency = null,
     LoadProgress? Loading = null, DivergenceInfo? Divergence = null, RepairProgress? Repair = null,
     [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] NodeStateHash? StateHash = null,
-    string? Detail = null)
+    string? Detail = null, DateTime? Time = null, ConnectionUse? Connections = null, RaftTimeouts? Timeouts = null)
 {
     /// <summary>The names of the members from which this node has no connection; absent if there are none.</summary>
     public IReadOnlyList<string>? DisconnectedPeers { get; init; }
 }
+
+/// <summary>A node's client connections.</summary>
+/// <param name="Open">How many are open.</param>
+/// <param name="Limit">How many may be open.</param>
+/// <param name="LimitedBy">What sets the limit: <c>connection-limit</c>, <c>max-memory</c> or <c>open-files</c>.</param>
+public sealed record ConnectionUse(int Open = 0, int Limit = 0, string? LimitedBy = null);
+
+/// <summary>A node's <c>--heartbeat-interval</c> and <c>--election-timeout-min</c>, in milliseconds.</summary>
+public sealed record RaftTimeouts(int HeartbeatIntervalMs = 0, int ElectionTimeoutMinMs = 0);
 
 /// <summary>The subset of <see cref="NodeStatus"/> that is available while a node reads its data or waits for the bootstrap.</summary>
 public sealed record StartupStatus(string Name, string Phase, string Detail, long UptimeMs, string Version);

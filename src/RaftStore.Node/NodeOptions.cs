@@ -15,6 +15,10 @@ public sealed record NodeOptions
     /// <summary>The newest rules version that this node offers to the cluster. Tests lower it to simulate an older build.</summary>
     public RulesVersion MaxRulesVersion { get; init; } = RulesVersion.Latest;
 
+    /// <summary>The newest rules version of the build that bootstrapped the cluster; 0 if unknown. As leader, this node raises the cluster to that version
+    /// without an operator.</summary>
+    public RulesVersion BootstrapRulesVersion { get; init; } = RulesVersion.Latest;
+
     /// <summary>Maximum bytes of proposals and reads that may wait for the event loop. Further ones are refused.</summary>
     public long MaxInputBytes { get; init; } = 32L << 20;
 

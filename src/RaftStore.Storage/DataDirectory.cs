@@ -27,6 +27,10 @@ public sealed record NodeIdentity(ClusterId Cluster, NodeId Node, string Name, B
 {
     /// <summary>The instance id that this directory sent when its node joined the cluster; 0 for an initial member.</summary>
     public ulong Instance { get; init; }
+
+    /// <summary>The newest rules version of the build with which this node bootstrapped the cluster; 0 if it joined, was restored, or predates this
+    /// field.</summary>
+    public int BootstrapRulesVersion { get; init; }
 }
 
 /// <summary>A node's data directory, locked while this object exists. It holds <c>identity.json</c>, <c>LOCK</c>, <c>wal/</c> and <c>snapshots/</c>, and has

@@ -44,6 +44,11 @@ internal static class IdentityFile
                 json.WriteString("instance", Hex(identity.Instance));
             }
 
+            if (identity.BootstrapRulesVersion != 0)
+            {
+                json.WriteNumber("bootstrapRulesVersion", identity.BootstrapRulesVersion);
+            }
+
             json.WriteEndObject();
         }
 
@@ -155,6 +160,7 @@ internal static class IdentityFile
             members)
         {
             Instance = hasJoined ? Hex(instance) : 0,
+            BootstrapRulesVersion = root.TryGetProperty("bootstrapRulesVersion", out JsonElement rules) ? rules.GetInt32() : 0,
         };
     }
 

@@ -5,6 +5,7 @@ using RaftStore.Kvctl.Bench;
 using RaftStore.Kvctl.Chaos;
 using RaftStore.Kvctl.Check;
 using RaftStore.Kvctl.Contexts;
+using RaftStore.Kvctl.Doctor;
 using RaftStore.Kvctl.Keys;
 using RaftStore.Kvctl.Leases;
 using RaftStore.Kvctl.LocalCluster;
@@ -39,6 +40,8 @@ internal static class CommandRunner
         CompactCommand.Create(),
         StatusCommand.Create(),
         TopCommand.Create(),
+        DoctorCommand.Create(),
+        DebugCommand.Create(),
         ExportCommand.Create(),
         ImportCommand.Create(),
         CompletionCommand.Create(),
@@ -55,6 +58,7 @@ internal static class CommandRunner
         MemberCommand.Create(),
         MemberCommand.CreateTransfer(),
         SettingsCommand.Create(),
+        UpgradeCommand.Create(),
         ClusterCommand.Create(RunAsync),
         ChaosCommand.Create(),
         BenchCommand.Create(),

@@ -39,6 +39,9 @@ internal readonly record struct NodeFailure(int ExitCode, string Line)
             $"A safety rule is broken: {broken.Message}. The node stopped before it could do harm. Copy its data directory before you start it again, and "
                 + $"please report this with the log."),
         ApplyException { InnerException: OutOfMemoryException cause } failed => new NodeFailure(Invariant, $"{failed.Message}: {From(cause).Line}"),
+        ApplyException { InnerException: UnknownCommandException { IsRulesUpgrade: true } cause } => new NodeFailure(
+            DataDirectory,
+            $"This build is too old: {cause.Message}. A finalized upgrade cannot be rolled back. No data is lost: start the newer version again."),
         ApplyException failed => new NodeFailure(Invariant, Describe(failed)),
         KvInvariantException broken => new NodeFailure(
             Invariant,

@@ -6,7 +6,6 @@ using OpenTelemetry.Trace;
 using RaftStore.Cluster.Limits;
 using RaftStore.Cluster.Settings;
 using RaftStore.Server.Middleware;
-using RaftStore.Services.Status;
 
 namespace RaftStore.Daemon;
 

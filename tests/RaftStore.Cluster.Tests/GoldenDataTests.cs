@@ -1,6 +1,7 @@
 using System.Formats.Tar;
 using System.IO.Compression;
 using System.Net.Http.Headers;
+using System.Net.Http.Json;
 using System.Text.Json.Nodes;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands;
@@ -75,7 +76,10 @@ public sealed class GoldenDataTests : IDisposable
         {
             using ServerProcess process = Start(golden);
             await _cluster.HoldsAsync("it is ready", Node.Http.IsReadyAsync);
-            await _cluster.HoldsAsync("it has the newest rules", async () => (int?)(await GetAsync("/v1/status"))["rulesVersion"] == (int)RulesVersion.Latest);
+            using HttpResponseMessage response = await _root.PostAsJsonAsync(Node.ClientAddress + "/v1/cluster/finalize", new JsonObject());
+            JsonNode finalized = JsonNode.Parse(await response.EnsureSuccessStatusCode().Content.ReadAsStringAsync())!;
+            int before = start == 0 ? (int?)Read(golden, "status.json")["rulesVersion"] ?? 1 : (int)RulesVersion.Latest;
+            Assert.Equal((before, (int)RulesVersion.Latest), ((int)finalized["previousRulesVersion"]!, (int)finalized["rulesVersion"]!));
 
             JsonNode keys = await GetAsync("/v1/kv?prefix=");
             Assert.True(JsonNode.DeepEquals(Read(golden, "keys.json"), keys), keys.ToJsonString());

@@ -1,3 +1,4 @@
+using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Raft;
 using RaftStore.Raft.Log;
@@ -30,6 +31,20 @@ public sealed class UnknownEntryTests
         }
 
         Assert.Contains("EE-EE-EE-EE", Entries(node.DataPath));
+    }
+
+    [Fact]
+    public async Task FinalizedUpgrade_BeyondThisBuild_SaysThatTheBuildIsTooOld()
+    {
+        using TestCluster cluster = await TestCluster.StartAsync(1);
+        TestNode node = cluster.Nodes[0];
+        Assert.Equal(0, await node.StopAsync());
+        AppendTo(node.DataPath, new UpgradeRulesCommand(RulesVersion.Latest + 1).Encode().ToArray(), clusterTimeMs: null);
+
+        node.Start();
+
+        Assert.Equal(3, await node.Process.ExitCodeAsync());
+        Assert.Contains($"This build is too old: the cluster uses rules version {RulesVersion.Latest + 1:D}", LastLine(node), StringComparison.Ordinal);
     }
 
     [Fact]

@@ -194,7 +194,7 @@ internal sealed class Bootstrapper : IDisposable
 
     private void WriteIdentity(NodeIdentity identity)
     {
-        _directory.WriteIdentity(identity);
+        _directory.WriteIdentity(identity with { BootstrapRulesVersion = (int)Kv.RulesVersion.Latest });
         _state.IdentityWritten(identity);
     }
 

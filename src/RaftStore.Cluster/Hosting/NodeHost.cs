@@ -218,6 +218,9 @@ internal sealed class NodeHost : IAsyncDisposable
         }
     }
 
+    /// <inheritdoc cref="PeerTransport.VersionOf"/>
+    public string? VersionOf(NodeId member) => Running?.Transport.VersionOf(member);
+
     /// <summary>Probes a peer address to learn which node is there.</summary>
     /// <param name="peer">host:port.</param>
     /// <param name="timeoutMs">Timeout in milliseconds.</param>

@@ -78,7 +78,8 @@ internal sealed class RunningNode : IDisposable
             Replica? started = null;
             PeerTransport transport = new(self, () => Volatile.Read(ref started)?.Status.AppliedConfiguration ?? members,
                 member => AddressesOf(member, settings, findMoved), network.Limits, network.Sockets, network.Log);
-            Replica replica = new(MakeOptions(settings, identity, budget, dependencies.Observer), recovered.Start, faults?.Over(transport) ?? transport);
+            NodeOptions options = MakeOptions(settings, directory.Identity!, budget, dependencies.Observer);
+            Replica replica = new(options, recovered.Start, faults?.Over(transport) ?? transport);
             Volatile.Write(ref started, replica);
             NodeRuntime runtime = new(replica, recovered.Start.Log, onFatal, clock, clients, dependencies.Tuning);
             faults?.Drive(runtime);
@@ -156,6 +157,7 @@ internal sealed class RunningNode : IDisposable
                 MaxUnappliedBytes = budget.UnappliedBytes,
             },
             Cluster = identity.Cluster,
+            BootstrapRulesVersion = (Kv.RulesVersion)identity.BootstrapRulesVersion,
             Observer = observer,
             SnapshotLogBytes = settings.SnapshotLogBytes,
             MaxInputBytes = budget.QueuedBytes,

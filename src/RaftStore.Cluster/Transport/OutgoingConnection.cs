@@ -1,5 +1,6 @@
 using System.Net.Sockets;
 using RaftStore.Node;
+using RaftStore.Node.Messages;
 
 namespace RaftStore.Cluster.Transport;
 
@@ -339,4 +340,5 @@ internal sealed class OutgoingConnection : IDisposable
 }
 
 /// <summary>The options shared by all outgoing connections of a node.</summary>
-internal sealed record OutgoingOptions(PeerLimits Limits, PeerSockets Sockets, PeerEvents Events, Action<NodeId, string> LearnClientAddress, ILogger Log);
+/// <param name="Accepted">Called with a peer's handshake response once the peer has accepted a connection.</param>
+internal sealed record OutgoingOptions(PeerLimits Limits, PeerSockets Sockets, PeerEvents Events, Action<NodeId, HandshakeResponse> Accepted, ILogger Log);

@@ -1,4 +1,5 @@
 using RaftStore.Cluster.Limits;
+using RaftStore.Cluster.Settings;
 using RaftStore.Node.Messages;
 
 namespace RaftStore.Cluster.Transport;
@@ -57,7 +58,7 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
             PeerTransport? transport = Volatile.Read(ref _transport);
             IBootstrapHandler? bootstrap = Volatile.Read(ref _bootstrap);
             HandshakeResponse response = Respond(socket, request, transport, bootstrap);
-            socket.SendAll(HandshakeFrames.Encode(response), limits.HandshakeTimeoutMs);
+            socket.SendAll(HandshakeFrames.Encode(WithVersions(response)), limits.HandshakeTimeoutMs);
             if (response.Refusal == HandshakeRefusal.Forming || request.Channel == HandshakeChannel.Probe)
             {
                 return;
@@ -105,6 +106,10 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
             PeerLog.Refused(log, remote, why, unlogged);
         }
     }
+
+    /// <summary>Adds this build's versions. A refusal gets none, because its receiver is not trusted.</summary>
+    private static HandshakeResponse WithVersions(HandshakeResponse response) => response.Refusal != HandshakeRefusal.None
+        ? response : response with { ProgramVersion = ServerVersion.Text, MaxRulesVersion = (int)Kv.RulesVersion.Latest };
 
     /// <exception cref="HandshakeException">The certificate does not belong to the sender.</exception>
     private HandshakeResponse Respond(PeerSocket socket, HandshakeRequest request, PeerTransport? transport, IBootstrapHandler? bootstrap)

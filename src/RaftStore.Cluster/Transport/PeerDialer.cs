@@ -48,7 +48,7 @@ internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel cha
             HandshakeResponse response = HandshakeFrames.ReadResponse(socket, setting.Limits.HandshakeTimeoutMs,
                 request.Channel == HandshakeChannel.Probe ? MemberCheck.MaxResponseBytes : HandshakeFrames.MaxRequestBytes);
             HandshakeRules.CheckResponse(response, request);
-            setting.LearnClientAddress(peer.Id, response.ClientAddress);
+            setting.Accepted(peer.Id, response);
             _lastError = null;
             return socket;
         }

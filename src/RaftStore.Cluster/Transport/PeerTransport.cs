@@ -1,6 +1,8 @@
 using System.Collections.Immutable;
 using System.Net.Sockets;
+using RaftStore.Cluster.Settings;
 using RaftStore.Node;
+using RaftStore.Node.Messages;
 
 namespace RaftStore.Cluster.Transport;
 
@@ -30,6 +32,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
     private ImmutableSortedDictionary<NodeId, PeerLink> _links = ImmutableSortedDictionary<NodeId, PeerLink>.Empty;
     private ImmutableSortedDictionary<NodeId, string> _clientAddresses;
     private ImmutableSortedDictionary<NodeId, string> _heardAddresses = ImmutableSortedDictionary<NodeId, string>.Empty;
+    private ImmutableSortedDictionary<NodeId, string> _versions = ImmutableSortedDictionary<NodeId, string>.Empty;
     private volatile Configuration? _newest;
     private OutgoingOptions? _setting;
     private bool _isStopped;
@@ -71,7 +74,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
     {
         lock (_gate)
         {
-            _setting = new OutgoingOptions(_limits, _sockets, events, LearnClientAddress, _log);
+            _setting = new OutgoingOptions(_limits, _sockets, events, LearnFrom, _log);
         }
 
         Follow(configuration);
@@ -116,6 +119,10 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
 
     /// <summary>True if a peer has an open connection to this node. A connection closes if the peer is silent for too long.</summary>
     public bool HasConnectionFrom(NodeId peer) => Links.GetValueOrDefault(peer)?.Incoming[(int)PeerChannel.Control] is not null;
+
+    /// <summary>A member's program version, as of this node's last connection to it; null if there was none, or the member reported no version.</summary>
+    public string? VersionOf(NodeId member) =>
+        member == Self.Id ? ServerVersion.Text : Volatile.Read(ref _versions).GetValueOrDefault(member) is { Length: > 0 } version ? version : null;
 
     /// <inheritdoc/>
     public bool Send(NodeId to, PeerChannel channel, PeerFrame frame)
@@ -305,6 +312,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
                     Volatile.Write(ref _links, _links.Remove(link.Peer.Id));
                     Volatile.Write(ref _clientAddresses, _clientAddresses.Remove(link.Peer.Id));
                     Volatile.Write(ref _heardAddresses, _heardAddresses.Remove(link.Peer.Id));
+                    Volatile.Write(ref _versions, _versions.Remove(link.Peer.Id));
                 }
             }
         }
@@ -370,6 +378,15 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
             {
                 Volatile.Write(ref _heardAddresses, _heardAddresses.SetItem(peer, peerAddress));
             }
+        }
+    }
+
+    private void LearnFrom(NodeId peer, HandshakeResponse response)
+    {
+        LearnClientAddress(peer, response.ClientAddress);
+        lock (_gate)
+        {
+            Volatile.Write(ref _versions, _versions.SetItem(peer, response.ProgramVersion));
         }
     }
 

@@ -3,7 +3,7 @@ using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Raises the <see cref="RulesVersion"/> for all later entries. The leader proposes it once every member supports that version.</summary>
+/// <summary>Raises the <see cref="RulesVersion"/> for all later entries. Propose it only once every member supports that version.</summary>
 /// <param name="Version">Above <see cref="RulesVersion.V1"/>. The command has no effect unless this is above the active version.</param>
 /// <remarks>
 /// <code>
@@ -17,8 +17,6 @@ public readonly record struct UpgradeRulesCommand(RulesVersion Version) : IComma
     private const byte Kind = 20;
 
     static byte ICommand<UpgradeRulesCommand>.Kind => Kind;
-
-    static bool ICommand<UpgradeRulesCommand>.IsRequest => false;
 
     /// <inheritdoc/>
     public bool HasValidKeys => true;
@@ -42,7 +40,7 @@ public readonly record struct UpgradeRulesCommand(RulesVersion Version) : IComma
         long version = CommandLayout.NumberAt(bytes, 0);
         if (version is <= (long)RulesVersion.V1 or > (long)RulesVersion.Latest)
         {
-            return FormattableString.Invariant($"rules version {version} is not known to this version");
+            return FormattableString.Invariant($"the cluster uses rules version {version}, but this build supports only 1 to {RulesVersion.Latest:D}");
         }
 
         command = new UpgradeRulesCommand((RulesVersion)version);

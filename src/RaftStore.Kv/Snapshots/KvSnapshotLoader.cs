@@ -10,6 +10,8 @@ namespace RaftStore.Kv.Snapshots;
 /// arrive in index order, so they are appended without a search.</remarks>
 public sealed class KvSnapshotLoader
 {
+    private const string IfNewer = "If a newer version of RaftStore wrote it, start that version.";
+
     private readonly byte[] _numbers = new byte[SnapshotFormat.HeaderBytes];
     private readonly bool _checksOnly;
 
@@ -175,7 +177,7 @@ public sealed class KvSnapshotLoader
     private void TakeTableHeader()
     {
         uint id = SnapshotFormat.ReadTableHeader(_numbers, out _recordsLeft);
-        _table = _state!.Tables.Find(id) ?? throw Invalid($"The snapshot holds a table {id} that this version does not know.");
+        _table = _state!.Tables.Find(id) ?? throw Invalid($"The snapshot holds a table {id} that this version does not know. {IfNewer}");
         _tablesLeft--;
         ExpectRecordOrTable();
     }
@@ -195,7 +197,7 @@ public sealed class KvSnapshotLoader
     {
         if (!_table!.TryRestore(_target))
         {
-            throw Invalid($"The snapshot holds a record of {_target.Length} bytes that does not fit table {_table.Freeze().Id}.");
+            throw Invalid($"The snapshot holds a record of {_target.Length} bytes that does not fit table {_table.Freeze().Id}. {IfNewer}");
         }
 
         _recordsLeft--;

@@ -138,7 +138,7 @@ public sealed class KvStore : IDisposable
         KvInvariant.Check(!_entry.IsOpen, "an entry began before the previous one had ended");
         if (!command.IsEmpty && KvCommand.Check(command) is { } error)
         {
-            throw new UnknownCommandException(error);
+            throw new UnknownCommandException(error) { IsRulesUpgrade = CommandList.Find(command) is CommandKind<UpgradeRulesCommand> };
         }
 
         using StoreLock.Scope scope = _state.Versions.Lock.Write();

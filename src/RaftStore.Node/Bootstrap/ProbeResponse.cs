@@ -67,6 +67,7 @@ public static class ProbeResponse
             IsFirm = response.Firm,
             UnboundAddresses = response.UnboundAddresses,
             ExpectsSender = response.ExpectsSender,
+            MaxRulesVersion = (RulesVersion)response.MaxRulesVersion,
         };
     }
 }

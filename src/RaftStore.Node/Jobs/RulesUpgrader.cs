@@ -3,58 +3,79 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Jobs;
 
-/// <summary>On the leader: raises the <see cref="RulesVersion"/> to the highest one that all members support, learners included. Event loop only.</summary>
-/// <remarks>All members must respond in the same round. An older response proves nothing, because the operator may have rolled that member back.</remarks>
+/// <summary>Asks the members which <see cref="RulesVersion"/> they support. On the leader of a new cluster, it also raises the version to
+/// <see cref="NodeOptions.BootstrapRulesVersion"/>. Only an operator raises it further, because that ends the way back to an older build. Event loop
+/// only.</summary>
+/// <remarks>All members, learners included, must respond in the same round. An older response proves nothing: the member may have been rolled back.</remarks>
 internal sealed class RulesUpgrader(LoopContext context, PeerRpc rpc, JobProposer proposer) : LoopComponent
 {
     /// <summary>The interval between polls of the members. It is short, because even a new cluster starts at rules version 1.</summary>
     private const int IntervalMs = 100;
 
-    private readonly Dictionary<NodeId, RulesVersion> _supported = [];
-    private int _pending;
+    private readonly RulesVersion _target = (RulesVersion)Math.Min((int)context.Options.BootstrapRulesVersion, (int)context.Options.MaxRulesVersion);
+    private bool _isPolling;
     private long _nextRoundMs = long.MinValue;
+
+    public override void Register(InputRouter inputs) => inputs.Add<PollRulesInput>(Handle);
 
     public override void Submit()
     {
-        if (_pending > 0 || context.NowMs < _nextRoundMs || !proposer.IsFree)
+        if (_isPolling || context.NowMs < _nextRoundMs || !proposer.IsFree)
         {
             return;
         }
 
         _nextRoundMs = context.NowMs + IntervalMs;
-        if (context.Rules < context.Options.MaxRulesVersion)
+        if (context.Rules < _target)
         {
-            StartRound();
+            _isPolling = true;
+            Poll(Raise);
         }
     }
 
-    private void StartRound()
+    private void Handle(PollRulesInput input) => Poll(supported => context.Respond(input.Completion, supported));
+
+    /// <summary>Calls <paramref name="done"/> once, with the newest version of each member that responded within an election timeout.</summary>
+    private void Poll(Action<IReadOnlyDictionary<NodeId, RulesVersion>> done)
     {
-        _supported.Clear();
-        _pending = context.Core.Configuration.Members.Length;
+        Dictionary<NodeId, RulesVersion> supported = [];
+        int pending = context.Core.Configuration.Members.Length;
         foreach (NodeId member in context.Core.Configuration.Members.Select(member => member.Id))
         {
             if (member == context.Self)
             {
-                Handle(member, context.Options.MaxRulesVersion);
+                Record(member, context.Options.MaxRulesVersion);
                 continue;
             }
 
             ClusterStatusRequest request = new(context.Self, member, context.Core.Term, context.Ids.Next());
             long deadlineMs = context.NowMs + context.Options.Raft.MinElectionTimeoutMs;
-            if (!rpc.TrySend<ClusterStatusResponse>(request, deadlineMs, response => Handle(member, response?.MaxRulesVersion)))
+            if (!rpc.TrySend<ClusterStatusResponse>(request, deadlineMs, response => Record(member, response?.MaxRulesVersion)))
             {
-                Handle(member, supported: null);
+                Record(member, newest: null);
+            }
+        }
+
+        void Record(NodeId member, RulesVersion? newest)
+        {
+            if (newest is { } version)
+            {
+                // A build that predates rules versions reports 0.
+                supported[member] = version < RulesVersion.V1 ? RulesVersion.V1 : version;
+            }
+
+            if (--pending == 0)
+            {
+                done(supported);
             }
         }
     }
 
-    private void Handle(NodeId member, RulesVersion? supported)
+    private void Raise(IReadOnlyDictionary<NodeId, RulesVersion> supported)
     {
-        _pending--;
-        _supported[member] = supported ?? RulesVersion.V1;
-        RulesVersion common = context.Core.Configuration.Members.Min(each => _supported.GetValueOrDefault(each.Id, RulesVersion.V1));
-        if (common > context.Rules && common <= context.Options.MaxRulesVersion)
+        _isPolling = false;
+        RulesVersion common = context.Core.Configuration.Members.Select(each => supported.GetValueOrDefault(each.Id, RulesVersion.V1)).Append(_target).Min();
+        if (common > context.Rules)
         {
             proposer.TryPropose(new UpgradeRulesCommand(common));
         }

@@ -137,6 +137,9 @@ internal sealed class InputQueue(NodeOptions options)
     /// <inheritdoc cref="TryAdd(DescribeClusterInput)"/>
     public bool TryAdd(CaptureInput capture) => TryAddControlRequest(capture);
 
+    /// <inheritdoc cref="TryAdd(DescribeClusterInput)"/>
+    public bool TryAdd(PollRulesInput input) => TryAddControlRequest(input);
+
     /// <summary>Returns all inputs that arrived since the last call. The result is valid until the next call. Event loop only.</summary>
     public ReadOnlySpan<object> TakeAll()
     {

@@ -20,5 +20,8 @@ internal sealed record CaptureInput(TaskCompletionSource<CapturedState?> Complet
 /// <summary>A local request for the status of all members.</summary>
 internal sealed record DescribeClusterInput(TaskCompletionSource<ClusterView> Completion, long DeadlineMs);
 
+/// <summary>A local request for the newest rules version of each member that responds.</summary>
+internal sealed record PollRulesInput(TaskCompletionSource<IReadOnlyDictionary<NodeId, RulesVersion>?> Completion);
+
 /// <summary>A local request for a membership change, a leadership transfer or a repair.</summary>
 internal sealed record AdminInput(AdminAction Action, TaskCompletionSource<AdminOutcome> Completion, long DeadlineMs);

@@ -35,7 +35,7 @@ public sealed record HandshakeResponse
     [ProtoMember(7), DefaultValue("")]
     public string ClientAddress { get; init; } = "";
 
-    /// <summary>The acceptor's stage. This and the following fields are set only in responses to a probe.</summary>
+    /// <summary>The acceptor's stage. Fields 8 to 17 are set only in responses to a probe.</summary>
     [ProtoMember(8)]
     public NodeStage Stage { get; init; }
 
@@ -75,6 +75,14 @@ public sealed record HandshakeResponse
     /// <inheritdoc cref="Bootstrap.PeerInfo.ExpectsSender"/>
     [ProtoMember(17)]
     public bool ExpectsSender { get; init; }
+
+    /// <summary>The version of the acceptor's program, such as <c>1.2.0</c>. This and the next field are set in every response except a refusal.</summary>
+    [ProtoMember(18), DefaultValue("")]
+    public string ProgramVersion { get; init; } = "";
+
+    /// <summary>The newest <see cref="Kv.RulesVersion"/> that the acceptor supports; 0 if its build predates this field.</summary>
+    [ProtoMember(19)]
+    public int MaxRulesVersion { get; init; }
 }
 
 /// <summary>One entry in a list of initial members.</summary>

@@ -148,6 +148,14 @@ public sealed class Replica
         return new ValueTask<ClusterView>(_inputs.TryAdd(input) ? input.Completion.Task : Task.FromResult(LastView()));
     }
 
+    /// <summary>Asks every member for the newest rules version that it supports. Waits for at most the minimum election timeout.</summary>
+    /// <returns>The versions of the members that responded; null if the node is stopping, or if too many requests are queued.</returns>
+    public ValueTask<IReadOnlyDictionary<NodeId, RulesVersion>?> PollRulesAsync()
+    {
+        PollRulesInput input = new(new(TaskCreationOptions.RunContinuationsAsynchronously));
+        return _inputs.TryAdd(input) ? new(input.Completion.Task) : default;
+    }
+
     /// <summary>Captures the applied state at its current index. The caller must dispose of the result.</summary>
     /// <returns>Null if the node is stopping, is quarantined or has no state, or if too many requests are queued.</returns>
     public ValueTask<CapturedState?> CaptureAsync()

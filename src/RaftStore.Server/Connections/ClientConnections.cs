@@ -36,7 +36,8 @@ internal sealed class ClientConnections
         MaxStreams = (int)Math.Clamp(settings.MaxMemoryBytes / 64 / StreamBytes, 512, 16 << 10);
         int wanted = (int)Math.Min(settings.MaxConnections, settings.MaxMemoryBytes / 8 / ConnectionBytes);
         int limit = OpenFiles.MaxConnections(wanted, OpenFiles.Count(), OpenFiles.Limits());
-        string source = limit < wanted ? "the limit on open files, ulimit -n" : wanted < settings.MaxConnections ? "--max-memory" : "--connection-limit";
+        (LimitedBy, string source) = limit < wanted ? ("open-files", "the limit on open files, ulimit -n")
+            : wanted < settings.MaxConnections ? ("max-memory", "--max-memory") : ("connection-limit", "--connection-limit");
 
         // Kestrel's own limit counts each address of --listen separately, but all addresses share the memory and the open files.
         Limiter = new ConnectionLimiter(limit, source, _log);
@@ -45,6 +46,9 @@ internal sealed class ClientConnections
 
     /// <summary>Counts the connections to <c>--listen</c>.</summary>
     public ConnectionLimiter Limiter { get; }
+
+    /// <summary>What sets the limit of <see cref="Limiter"/>: <c>open-files</c>, <c>max-memory</c> or <c>connection-limit</c>.</summary>
+    public string LimitedBy { get; }
 
     /// <summary>The maximum number of concurrent requests on an HTTP/2 connection. A client sends all its requests over one connection.</summary>
     public int MaxStreams { get; }

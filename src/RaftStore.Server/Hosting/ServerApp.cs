@@ -90,6 +90,7 @@ internal static class ServerApp
         services.AddSingleton<LockService>();
         services.AddSingleton<MemoryService>();
         services.AddSingleton<MemberService>();
+        services.AddSingleton<UpgradeService>();
         services.AddSingleton<AuthService>();
         services.AddSingleton<BackupService>();
         if (settings.BackupTarget is not null)

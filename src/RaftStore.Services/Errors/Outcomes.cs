@@ -8,7 +8,7 @@ internal static class Outcomes
 {
     /// <summary>The error for a request that needs a newer rules version than the cluster uses.</summary>
     public static readonly Problem NotSupportedByAll =
-        new(ProblemType.NotProposed, "Not every member is known to support this yet. Start or upgrade all members, and try again.");
+        new(ProblemType.NotProposed, "This needs a newer rules version. Upgrade and start all members, run kvctl upgrade finalize, and try again.");
 
     /// <summary>The error for a write.</summary>
     /// <returns>Null if the write was applied.</returns>

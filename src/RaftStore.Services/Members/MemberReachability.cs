@@ -1,4 +1,5 @@
 using RaftStore.Cluster.Transport;
+using RaftStore.Kv;
 using RaftStore.Node.Bootstrap;
 using RaftStore.Node.Messages;
 using RaftStore.Raft;
@@ -14,14 +15,14 @@ internal sealed class MemberReachability(NodeHost host)
     /// <summary>Timeout for the whole check, in milliseconds. It must fit into the request's timeout of a few seconds.</summary>
     private const int TimeoutMs = 2000;
 
-    /// <summary>Checks a new member: it must respond, and must have no data yet.</summary>
+    /// <summary>Checks a new member: it must respond, must have no data yet, and must support the cluster's rules version.</summary>
     public async ValueTask<Problem?> CheckNewAsync(NewMember added)
     {
         PeerProbe probe = await host.ProbeAsync(added.Peer, TimeoutMs);
         return probe.Node is not { } found ? NameTaken(added) ?? Unreachable(added, probe.Error)
-            : WaitsForThisCluster(found, added) ? NameTaken(added)
+            : WaitsForThisCluster(found, added) ? NameTaken(added) ?? TooOld(found)
             : EvaluateNew(found, added.Name, added.Instance, host.Cluster) is { } reason ? NameTaken(added) ?? Refusal(reason, added.Peer)
-            : null;
+            : TooOld(found);
     }
 
     /// <summary>Checks the replacement for <paramref name="replaced"/>. The old member must be down. The new node need not be running yet, because it cannot
@@ -67,6 +68,12 @@ internal sealed class MemberReachability(NodeHost host)
         ? new Problem(ProblemType.MemberConflict,
             $"The name {added.Name} is taken by the member with the id {present.Id}, at {present.PeerAddress}. Choose another name, or remove or replace "
             + "that member.")
+        : null;
+
+    /// <summary>The error for a node that would stop as soon as it applied the cluster's log.</summary>
+    private Problem? TooOld(PeerInfo found) => host.StartedReplica.View is { Rules: > RulesVersion.V1 and var active } && found.MaxRulesVersion < active
+        ? new Problem(ProblemType.MemberConflict,
+            $"The build of {found.Name} is too old: the cluster uses rules version {active:D}. Install the members' version of RaftStore on {found.Name}.")
         : null;
 
     /// <summary>The error for replacing a live member. With fewer than three voters, stopping that member would leave no quorum for the change.</summary>

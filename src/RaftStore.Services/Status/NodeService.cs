@@ -101,6 +101,9 @@ internal sealed class NodeService(NodeHost host, ServerSettings settings)
     /// <summary>Asks the leader about every member, within the request timeout. Needs <see cref="IsStarted"/>.</summary>
     public ValueTask<ClusterView> DescribeClusterAsync() => host.StartedReplica.DescribeClusterAsync(Clock.NowMs + settings.RequestTimeoutMs);
 
+    /// <inheritdoc cref="NodeHost.VersionOf"/>
+    public string? VersionOf(NodeId member) => host.VersionOf(member);
+
     /// <summary>Completes once <see cref="IsServing"/> is true.</summary>
     public Task WaitUntilServingAsync(CancellationToken cancellationToken) => _serving.Task.WaitAsync(cancellationToken);
 

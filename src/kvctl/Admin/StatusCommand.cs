@@ -8,14 +8,14 @@ namespace RaftStore.Kvctl.Admin;
 internal static class StatusCommand
 {
     private static readonly string[] Headings =
-        ["member", "address", "role", "term", "leader", "commit", "applied", "lag", "revision", "keys", "state hash", "health"];
+        ["member", "address", "role", "term", "leader", "commit", "applied", "lag", "revision", "keys", "state hash", "version", "health"];
 
     /// <summary>The columns that a narrow terminal drops, in this order.</summary>
-    private static readonly string[] OptionalColumns = ["state hash", "applied", "leader", "term", "commit", "revision", "keys", "address", "lag"];
+    private static readonly string[] OptionalColumns = ["state hash", "applied", "leader", "term", "commit", "version", "revision", "keys", "address", "lag"];
 
     public static Command Create()
     {
-        var command = new Command("status", "Shows the role, lag and health of every member, and the memory use. A narrow terminal gets "
+        var command = new Command("status", "Shows the role, lag, version and health of every member, and the memory use. A narrow terminal gets "
             + "fewer columns; -o json has everything. Exits with 4 if there is no leader.");
         command.SetAction(isWrite: false, RunAsync);
         return command;
@@ -46,6 +46,11 @@ internal static class StatusCommand
             session.Note(full.Status!.Quota!.ReadOnly
                 ? "the cluster is read-only. If the store is full, delete keys; then run kvctl settings set readOnly=0"
                 : $"the store is full or nearly full on {full.Name}: delete keys, or raise --max-memory of the smallest voter (and quotaBytes, if you set it)");
+        }
+
+        if (view.PendingUpgrade is var (state, advice))
+        {
+            session.Note($"{state} {advice}");
         }
 
         int code = Diagnose(session, view);
@@ -129,6 +134,7 @@ internal static class StatusCommand
             Text(status is null or { Keys: null, Quota: null } ? null : status.Revision),
             Text(status?.Keys),
             status?.StateHash is { Index: > 0, Hash: { Length: > 0 } hash } at ? $"{hash[..Math.Min(8, hash.Length)]} @{Text(at.Index)}" : "",
+            row.Version ?? "",
             row.Health,
         ];
     }
@@ -164,7 +170,9 @@ internal static class StatusCommand
             }
 
             WriteMemory(json, row.Status?.Memory);
-            Json.WriteOptional(json, "version", row.Status?.Version);
+            Json.WriteOptional(json, "version", row.Version);
+            Json.WriteOptional(json, "rulesVersion", row.Status?.RulesVersion);
+            Json.WriteOptional(json, "maxRulesVersion", row.MaxRulesVersion);
             if (row.Status?.StateHash is { Index: > 0, Hash: not null } hash)
             {
                 json.WriteStartObject("stateHash");

@@ -61,6 +61,27 @@ internal sealed class ClusterView
             && other.Status.StateHash.Hash is { } hash && hash != one.Status.StateHash.Hash
         select ((MemberRow, MemberRow)?)(one, other)).FirstOrDefault();
 
+    /// <summary>The state of an unfinished rolling upgrade and the next step, in whole sentences; null if there is none.</summary>
+    public (string State, string Advice)? PendingUpgrade
+    {
+        get
+        {
+            int active = Rows.Max(row => row.Status?.RulesVersion) ?? 1;
+            var builds = Rows.Where(row => row.MaxRulesVersion is not null)
+                .GroupBy(row => (row.Version, Rules: row.MaxRulesVersion), row => row.Name).ToArray();
+            string each = string.Join("; ", builds.Select(build => $"{build.Key.Version} (rules up to {build.Key.Rules}) on {string.Join(", ", build)}"));
+            return builds switch
+            {
+                [_, _, ..] => ($"The members run different versions: {each}. The cluster uses rules version {active}.",
+                    "Upgrade the other members one at a time, or roll back."),
+                [var build] when build.Key.Rules > active => (
+                    $"The upgrade is not finalized: the cluster uses rules version {active}, but {build.Key.Version} supports {build.Key.Rules}.",
+                    "Once all members run it and you no longer want to roll back, run kvctl upgrade finalize."),
+                _ => null,
+            };
+        }
+    }
+
     /// <summary>The error message if no node responded.</summary>
     public string DescribeUnreachable(Session session)
     {
@@ -165,7 +186,7 @@ internal sealed class ClusterView
             StatusResponse? response = left.Find(candidate => candidate.Is(member))
                 ?? left.Find(candidate => candidate.Status is null && AddressOf(member)?.Authority == candidate.Endpoint.Authority);
             left.RemoveAll(candidate => candidate == response || candidate.Is(member));
-            rows.Add(new MemberRow(member.Name, response?.Endpoint ?? AddressOf(member), response?.Status, member, isFromLeader));
+            rows.Add(new MemberRow(member.Name, response?.Endpoint ?? AddressOf(member), response?.Status, member, isFromLeader, response?.Failure));
         }
 
         foreach (StatusResponse response in left)
@@ -173,7 +194,7 @@ internal sealed class ClusterView
             // An unreachable endpoint gets a row only if the user specified it, because some default endpoints are usually unused.
             if (response.Status is not null || hasExplicitEndpoints)
             {
-                rows.Add(new MemberRow(response.Status?.Name, response.Endpoint, response.Status, null, false));
+                rows.Add(new MemberRow(response.Status?.Name, response.Endpoint, response.Status, null, false, response.Failure));
             }
         }
 
@@ -205,8 +226,15 @@ internal sealed record ForeignNode(string Address, string ClusterId);
 /// <param name="Status">What the member reports; null if it did not respond.</param>
 /// <param name="Member">What the cluster reports about the member; null if unknown.</param>
 /// <param name="IsFromLeader">Whether <paramref name="Member"/> comes from the leader. Only the leader knows the health of the others.</param>
-internal sealed record MemberRow(string? Name, Uri? Endpoint, NodeStatus? Status, ClusterMember? Member, bool IsFromLeader)
+/// <param name="Failure">Why the member did not respond; null if it responded or was not queried.</param>
+internal sealed record MemberRow(string? Name, Uri? Endpoint, NodeStatus? Status, ClusterMember? Member, bool IsFromLeader, RaftStoreException? Failure)
 {
+    /// <summary>The member's program version. For a member that is down, this is the last version that the others saw.</summary>
+    public string? Version => Status?.Version ?? Member?.Version;
+
+    /// <summary>The newest rules version that the member supports; null while it is down or loading. Builds that report none support only version 1.</summary>
+    public int? MaxRulesVersion => Status is { Role: not null, Revision: > 0 } ? Status.MaxRulesVersion ?? 1 : null;
+
     /// <summary>The client address, without the scheme.</summary>
     public string? Address => Endpoint?.Authority;
 

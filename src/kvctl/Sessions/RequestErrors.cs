@@ -63,6 +63,7 @@ internal static class RequestErrors
         }
 
         bool isWrite = command is "put" or "del" or "compact" or "settings set" or "transfer" or "txn" or "import" or "lease grant" or "lease revoke"
+            or "upgrade finalize"
             || (command.StartsWith("member ", StringComparison.Ordinal) && command != "member list");
         return isWrite ? "not applied. " : "";
     }
@@ -70,6 +71,7 @@ internal static class RequestErrors
     private static string HowToVerify(string command) => command switch
     {
         "transfer" => "check who leads (kvctl status)",
+        "upgrade finalize" => "check the rules version (kvctl status)",
         "compact" => "check the compacted revision (kvctl status -o json)",
         "settings set" => "check the settings (kvctl settings)",
         "lease grant" or "lease revoke" => "look at kvctl lease list",

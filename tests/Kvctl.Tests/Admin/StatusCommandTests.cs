@@ -17,7 +17,7 @@ public sealed class StatusCommandTests
         string[] lines = [.. ran.Text.Split('\n').Where(line => line.Trim().Length > 0)];
         Assert.Equal("cluster 000000000000000c, leader n1, term 4", lines[0]);
         lines = lines[1..];
-        Assert.Equal(["member", "address", "role", "term", "leader", "commit", "applied", "lag", "revision", "keys", "state", "hash", "health"],
+        Assert.Equal(["member", "address", "role", "term", "leader", "commit", "applied", "lag", "revision", "keys", "state", "hash", "version", "health"],
             Words(lines[0]));
         Assert.Equal(["n1", one.Endpoint.Authority, "leader", "4", "n1", "100", "100", "0", "50", "7", "0011aabb", "@1000", "healthy"], Words(lines[2]));
         Assert.Equal(["n2", two.Endpoint.Authority, "follower", "4", "n1", "100", "98", "2", "50", "7", "0011aabb", "@1000", "healthy"], Words(lines[3]));

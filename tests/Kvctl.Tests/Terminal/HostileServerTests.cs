@@ -22,6 +22,7 @@ public sealed class HostileServerTests
         ["del", "k", "--prev"],
         ["compact", "3"],
         ["status"],
+        ["doctor"],
         ["member", "list"],
         ["member", "promote", "n2"],
         ["member", "remove", "n2"],

@@ -74,4 +74,19 @@ public sealed class NodeCommitTests
 
         cluster.RunUntil(() => cluster.Nodes.All(node => node.Replica.View?.Rules == RulesVersion.Latest), "the newest rules everywhere");
     }
+
+    [Fact]
+    public void Rules_ClusterOfAnOlderBuild_StayAndAnyMemberCanPoll()
+    {
+        TestCluster cluster = new(3, options => options with { BootstrapRulesVersion = RulesVersion.V2 });
+        cluster.RunUntilLeader();
+        cluster.Run(10_000);
+        Assert.Equal(RulesVersion.V2, cluster.Leader.Replica.View!.Rules);
+        IReadOnlyList<TestNode> followers = cluster.Followers;
+        followers[1].Kill();
+
+        var supported = cluster.Await(followers[0].Replica.PollRulesAsync())!;
+
+        Assert.Equal([RulesVersion.Latest, RulesVersion.Latest], supported.Values);
+    }
 }

@@ -19,7 +19,8 @@ public sealed class ClusterApiTests(OneNode node)
         Assert.Matches("^[0-9a-f]{16}$", (string)cluster["clusterId"]!);
         Assert.Equal("solo", (string?)cluster["leader"]);
         JsonObject member = Assert.Single(cluster["members"]!.AsArray())!.AsObject();
-        Assert.Equal(["id", "name", "role", "peer", "client", "matchIndex", "appliedIndex", "lag", "healthy", "lastContactMs", "hasLogSpace", "hasMemory"],
+        Assert.Equal(
+            ["id", "name", "role", "peer", "client", "matchIndex", "appliedIndex", "lag", "healthy", "lastContactMs", "hasLogSpace", "hasMemory", "version"],
             member.Select(field => field.Key));
         Assert.Equal(("1", "solo", "voter", true), ((string?)member["id"], (string?)member["name"], (string?)member["role"], (bool)member["healthy"]!));
         Assert.True((long)member["matchIndex"]! >= (long)cluster["commitIndex"]! - (long)member["lag"]!);

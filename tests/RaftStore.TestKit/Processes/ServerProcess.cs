@@ -35,8 +35,9 @@ public sealed class ServerProcess : IDisposable
 
     /// <summary>Starts the server.</summary>
     /// <param name="runner">A program that runs the server, with its arguments; may be empty. It must replace itself with the server.</param>
-    public static ServerProcess Start(IEnumerable<string> arguments, IReadOnlyList<string>? runner = null)
-        => StartProgram([.. runner ?? [], ServerProgram.DotnetPath, ServerProgram.DllPath, .. arguments]);
+    /// <param name="dllPath">Another build of the server.</param>
+    public static ServerProcess Start(IEnumerable<string> arguments, IReadOnlyList<string>? runner = null, string? dllPath = null)
+        => StartProgram([.. runner ?? [], ServerProgram.DotnetPath, dllPath ?? ServerProgram.DllPath, .. arguments]);
 
     /// <summary>Runs <c>kvctl</c> and waits for it to end.</summary>
     public static async Task<(int Code, string Output)> KvctlAsync(params string[] arguments)

@@ -52,7 +52,8 @@ public sealed class TestCluster : IDisposable
 
     /// <summary>Starts another node, which joins, and waits until it has a vote.</summary>
     /// <param name="replaced">A member that the new one replaces; the new one has the same name, but its own directory and ports.</param>
-    public async Task<TestNode> JoinAsync(string name, TestNode? replaced = null)
+    /// <param name="dllPath">Another build of the server.</param>
+    public async Task<TestNode> JoinAsync(string name, TestNode? replaced = null, string? dllPath = null)
     {
         var node = new TestNode(this, name) { Joins = string.Join(',', Nodes.Where(other => other != replaced).Select(other => other.ClientAddress)) };
         if (replaced is not null)
@@ -64,6 +65,7 @@ public sealed class TestCluster : IDisposable
             Assert.True(status == 200, $"{status} {body}");
         }
 
+        node.DllPath = dllPath;
         node.Start();
         Nodes = [.. Nodes.Where(other => other != replaced), node];
         _gone.AddRange(replaced is null ? [] : [replaced]);

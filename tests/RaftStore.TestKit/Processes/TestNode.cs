@@ -35,6 +35,9 @@ public sealed class TestNode : IDisposable
     /// <summary>Where the other nodes reach it, if not at its own port.</summary>
     public string? PeerAdvertise { get; set; }
 
+    /// <summary>The <c>raftstore.dll</c> of its next start; null for the build beside these tests.</summary>
+    public string? DllPath { get; set; }
+
     public string ClientAddress => string.Create(CultureInfo.InvariantCulture, $"http://127.0.0.1:{ClientPort}");
 
     public string PeerAddress => string.Create(CultureInfo.InvariantCulture, $"127.0.0.1:{PeerPort}");
@@ -58,7 +61,7 @@ public sealed class TestNode : IDisposable
     {
         Assert.False(IsRunning, $"{Name} is running already");
         ForgetProcess();
-        _process = ServerProcess.Start(Arguments, runner);
+        _process = ServerProcess.Start(Arguments, runner, DllPath);
     }
 
     public void Kill()

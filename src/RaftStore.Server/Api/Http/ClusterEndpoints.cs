@@ -2,6 +2,7 @@ using RaftStore.Cluster.Hosting;
 using RaftStore.Contracts;
 using RaftStore.Kv;
 using RaftStore.Node;
+using RaftStore.Server.Connections;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Memory;
 using NodeStatus = RaftStore.Node.NodeStatus;
@@ -9,7 +10,8 @@ using NodeStatus = RaftStore.Node.NodeStatus;
 namespace RaftStore.Server.Api.Http;
 
 /// <summary><c>/v1/cluster</c> and <c>/v1/status</c>.</summary>
-internal sealed class ClusterEndpoints(NodeService host, ServerSettings settings, CommonHeaders common, MemoryService memoryUse, BodyReader bodies)
+internal sealed class ClusterEndpoints(
+    NodeService host, ServerSettings settings, CommonHeaders common, MemoryService memoryUse, BodyReader bodies, ClientConnections connections)
 {
     private readonly long _startedMs = Environment.TickCount64;
 
@@ -107,7 +109,8 @@ internal sealed class ClusterEndpoints(NodeService host, ServerSettings settings
         Snapshot: member.Snapshot is { } snapshot ? new(snapshot.HeldBytes, snapshot.LengthBytes) : null,
         CaughtUp: member.IsVoter ? null : member.IsCaughtUp,
         AutoPromote: member.IsVoter ? null : member.Member.AutoPromote,
-        Replaces: member.Member.Replaces.IsNone ? null : member.Member.Replaces.ToString());
+        Replaces: member.Member.Replaces.IsNone ? null : member.Member.Replaces.ToString(),
+        Version: host.VersionOf(member.Member.Id));
 
     /// <summary>A member is healthy if it responded to the leader within an election timeout.</summary>
     private bool IsHealthy(ClusterView view, ClusterMemberView member) =>
@@ -144,6 +147,9 @@ internal sealed class ClusterEndpoints(NodeService host, ServerSettings settings
             Repair = status is { Divergence: not null, Repair: { Stage: not RepairStage.None } repair }
                 ? new(StageName(repair.Stage), repair.Index, repair.ReceivedBytes, repair.LengthBytes) : null,
             StateHash = hash is { } recorded ? new(recorded.Index, recorded.Hash) : null,
+            Time = DateTime.UtcNow,
+            Connections = new(connections.Limiter.Count, connections.Limiter.Limit, connections.LimitedBy),
+            Timeouts = new(settings.HeartbeatMs, settings.MinElectionTimeoutMs),
         };
     }
 

@@ -165,6 +165,8 @@ internal static class HttpEndpoints
             .Describe<Contracts.RepairProgress>("Repair a quarantined member", "trust");
         routes.MapPost("/v1/cluster/transfer", members.TransferAsync).WithMetricName("transfer")
             .Describe<TransferLeadershipRequest, TransferLeadershipResponse>("Transfer leadership");
+        routes.MapPost("/v1/cluster/finalize", routes.Create<UpgradeEndpoint>().FinalizeAsync).RequireNodeState(RequiredNodeState.Serving)
+            .Describe<FinalizeUpgradeRequest, FinalizeUpgradeResponse>("Finalize a rolling upgrade");
 
         // An operator who changes members must also be able to see them.
         ClusterEndpoints cluster = routes.Create<ClusterEndpoints>();

@@ -1,6 +1,6 @@
 using System.Reflection;
 
-namespace RaftStore.Services.Status;
+namespace RaftStore.Cluster.Settings;
 
 /// <summary>The program's version.</summary>
 internal static class ServerVersion

@@ -1,0 +1,25 @@
+using RaftStore.Contracts;
+using RaftStore.Server.Middleware;
+using RaftStore.Services.Members;
+
+namespace RaftStore.Server.Api.Http;
+
+/// <summary><c>POST /v1/cluster/finalize</c>: ends a rolling upgrade.</summary>
+internal sealed class UpgradeEndpoint(UpgradeService upgrades, BodyReader bodies, CommonHeaders common)
+{
+    public async ValueTask<Problem?> FinalizeAsync(HttpContext context, ApiRequest request)
+    {
+        if (QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed)
+        {
+            return malformed;
+        }
+
+        if (await bodies.ReadJsonAsync<FinalizeUpgradeRequest>(context, request) is (_, { } invalid))
+        {
+            return invalid;
+        }
+
+        var (previous, current, problem) = await upgrades.FinalizeAsync(request.Call);
+        return problem ?? common.WriteJson(context.Response, new FinalizeUpgradeResponse((int)current, (int)previous));
+    }
+}

@@ -1,0 +1,44 @@
+using RaftStore.Kv;
+using RaftStore.Node.Runtime;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
+
+namespace RaftStore.Services.Members;
+
+/// <summary>Finalizes a rolling upgrade. The node must be bootstrapped.</summary>
+internal sealed class UpgradeService(NodeHost host, Permissions permissions, ServerSettings settings)
+{
+    /// <summary>Raises the rules version to the newest one that any member supports. Every member must confirm that it supports that version.</summary>
+    /// <returns>The rules versions before and after, or the error. The versions are equal if there was nothing to finalize.</returns>
+    public async ValueTask<(RulesVersion Previous, RulesVersion Current, Problem? Problem)> FinalizeAsync(ServiceCall call)
+    {
+        // The permission check catches up with the leader, so the members and the rules version below are current.
+        long deadlineMs = Math.Min(call.DeadlineMs, host.Clock.NowMs + settings.RequestTimeoutMs);
+        if (await permissions.CheckNewestAsync(call, deadlineMs) is { } refused)
+        {
+            return (default, default, refused);
+        }
+
+        Replica replica = host.StartedReplica;
+        if (await replica.PollRulesAsync() is not { } supported || replica.View is not { Rules: var active })
+        {
+            return (default, default, new Problem(ProblemType.Overloaded, "This node cannot ask the other members now. Try again."));
+        }
+
+        RulesVersion newest = supported.Values.Append(RulesVersion.Latest).Max();
+        return newest == active ? (active, active, null)
+            : (active, newest, Refusal(replica.Status.Configuration, supported, newest)
+                ?? Outcomes.OfWrite(await replica.WriteAsync(new UpgradeRulesCommand(newest).Encode(), deadlineMs)));
+    }
+
+    /// <summary>The error that names each member that is not ready; null if all are.</summary>
+    private static Problem? Refusal(Configuration members, IReadOnlyDictionary<NodeId, RulesVersion> supported, RulesVersion newest)
+    {
+        string[] reasons = [.. members.Members.Where(member => supported.GetValueOrDefault(member.Id) != newest).Select(member =>
+            supported.TryGetValue(member.Id, out RulesVersion own) ? $"{member.Name} supports only version {own:D}" : $"{member.Name} does not respond")];
+        return reasons.Length == 0 ? null : new Problem(ProblemType.MemberConflict,
+            $"Every member must support rules version {newest:D}, but {string.Join(", and ", reasons)}. Upgrade, start or remove such members first.");
+    }
+}

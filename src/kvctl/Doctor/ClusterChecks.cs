@@ -1,0 +1,167 @@
+using RaftStore.Contracts;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+using static RaftStore.Kvctl.Doctor.Units;
+
+namespace RaftStore.Kvctl.Doctor;
+
+/// <summary>Checks the cluster as a whole. A check yields its problems and then its summary, or nothing if it has no data.</summary>
+internal static class ClusterChecks
+{
+    /// <summary>A healthy follower of a busy leader is a few batches behind, which is far fewer entries than this.</summary>
+    private const long MaxLag = 10_000;
+
+    private const string CheckPeerNetwork = "Check the network between the peer addresses (kvctl member list), the peer certificates, and the nodes' logs.";
+
+    public static IEnumerable<Finding> Members(ClusterFacts cluster)
+    {
+        ClusterView view = cluster.View;
+        MemberRow[] voters = [.. view.Rows.Where(row => row.Member?.Role == "voter")];
+        int responding = voters.Count(row => row.Status is not null);
+
+        // The leader may work although kvctl cannot reach it. Only a working leader reports members as healthy.
+        bool hasLeader = view.HasReachableLeader || view.Rows.Any(row => row.Member?.Healthy == true);
+        if (!view.HasReachableNode)
+        {
+            yield return Finding.Error("No node responds.", "Start the cluster, or name its addresses with --endpoints.");
+        }
+        else if (!hasLeader && responding <= voters.Length / 2 && voters.Length > 0)
+        {
+            yield return Finding.Error($"The cluster has no quorum: {responding} of {voters.Length} voters respond. It serves only stale reads.",
+                "Start the other voters. If they are lost for good, see 'Recover from the loss of a majority' in docs/operations.md.");
+        }
+        else if (!hasLeader)
+        {
+            yield return Finding.Error("The cluster has no leader.", $"An election takes a few seconds, so run this again. {CheckPeerNetwork}");
+        }
+
+        foreach (Finding finding in view.Rows.Select(row => Member(row, view, hasLeader)).OfType<Finding>())
+        {
+            yield return finding;
+        }
+
+        if (voters.Length > 0 && (voters.Length == 1 || voters.Length % 2 == 0))
+        {
+            yield return Finding.Warning($"A cluster of {Words.Count(voters.Length, "voter")} survives {Words.Count((voters.Length - 1) / 2, "failure")}.",
+                "Run 3 or 5 voters: see 'Grow' in docs/operations.md.");
+        }
+
+        yield return Finding.Ok($"All {view.Rows.Count} members are healthy, and {view.Leader} leads.");
+    }
+
+    public static IEnumerable<Finding> Agreement(ClusterFacts cluster)
+    {
+        foreach (NodeFacts node in cluster.Nodes.Where(node => node.Status.Phase == "quarantined"))
+        {
+            yield return Finding.Error($"{node.Name} is quarantined, because its state differs from the others'.",
+                $"Keep a copy of its data directory, report this, and run kvctl member repair {node.Name}.", node.Name);
+        }
+
+        if (cluster.View.ForeignNodes.Count > 0)
+        {
+            yield return Finding.Error($"{ClusterView.Describe(cluster.View.ForeignNodes)}.", "Correct the endpoints, here and in your clients.");
+        }
+
+        var timeouts = cluster.Nodes.Where(node => node.Status.Timeouts is not null).GroupBy(node => node.Status.Timeouts!).ToArray();
+        if (timeouts.Length > 1)
+        {
+            IEnumerable<string> each = timeouts.Select(same => $"{same.Key.HeartbeatIntervalMs} and {same.Key.ElectionTimeoutMinMs} ms on {Names(same)}");
+            yield return Finding.Warning($"The heartbeat intervals and election timeouts differ: {string.Join("; ", each)}.",
+                "Give all members the same --heartbeat-interval and --election-timeout-min, or they may start needless elections.");
+        }
+
+        // The indexes at which at least two members know their hash: those with the most members first, then the newest.
+        var compared = cluster.Nodes.SelectMany(node => node.Hashes.Distinct().Select(hash => (Node: node, hash.Index, hash.Hash)))
+            .GroupBy(one => one.Index).Where(at => at.Count() > 1).OrderByDescending(at => (at.Count(), at.Key)).ToArray();
+        if (compared.FirstOrDefault(at => at.DistinctBy(one => one.Hash).Count() > 1) is { } differing)
+        {
+            IEnumerable<string> sides = differing.GroupBy(one => one.Hash, one => one.Node).Select(Names);
+            yield return Finding.Error($"The states differ at applied index {differing.Key}: {string.Join(" against ", sides)}.",
+                "Copy all data directories, and report this. Then see 'A node whose state differs' in docs/operations.md.");
+        }
+
+        yield return compared is [var best, ..]
+            ? Finding.Ok($"{Names(best.Select(one => one.Node))} have the same state hash at applied index {best.Key}.")
+            : Finding.Skipped("No two members reported a state hash for the same entry.", "Run this again when at least two members are up and caught up.");
+    }
+
+    public static IEnumerable<Finding> Versions(ClusterFacts cluster)
+    {
+        if (cluster.View.PendingUpgrade is var (state, advice))
+        {
+            yield return Finding.Warning(state, advice);
+        }
+        else if (cluster.View.Rows.Where(row => row.MaxRulesVersion is not null).ToArray() is [var first, ..] rows)
+        {
+            string names = string.Join(", ", rows.Select(row => row.Name));
+            yield return Finding.Ok($"Version {first.Version} with rules version {first.MaxRulesVersion} on {names}.");
+        }
+    }
+
+    public static IEnumerable<Finding> Backups(ClusterFacts cluster)
+    {
+        foreach (IGrouping<string, NodeFacts> unknown in cluster.Nodes.Where(node => node.Backups.Body is null).GroupBy(node => node.Backups.Failure))
+        {
+            yield return Finding.Skipped($"The backups of {Names(unknown)} are unknown: {unknown.Key}.", unknown.First().Backups.Status switch
+            {
+                401 or 403 => "Use an account with the permission metrics.",
+                404 => "Upgrade to get automatic backups. Until then, run kvctl snapshot save regularly.",
+                _ => "Run this again when the members serve clients.",
+            });
+        }
+
+        NodeFacts[] off = [.. cluster.Nodes.Where(node => node.Backups.Body is { Target: null })];
+        NodeFacts[] on = [.. cluster.Nodes.Where(node => node.Backups.Body is { Target: not null })];
+        if (off.Length > 0)
+        {
+            yield return Finding.Warning(on.Length == 0 ? "Automatic backups are off." : $"Automatic backups are off on {Names(off)}, but on for {Names(on)}.",
+                "Start every member with the same --backup-to. Replication does not protect against a mistaken delete.");
+        }
+
+        foreach (NodeFacts node in on.Where(node => node.Backups.Body!.LastError is { Length: > 0 }))
+        {
+            yield return Finding.Error($"The last backup of {node.Name} failed: {node.Backups.Body!.LastError!.TrimEnd('.')}.",
+                "Check that the target is reachable and has space, and that the credentials are valid. The node retries by itself.", node.Name);
+        }
+
+        if (on.Length > 0)
+        {
+            yield return BackupAge(on, cluster.Now);
+        }
+    }
+
+    /// <summary>Allows two intervals, because a backup takes time and may be interrupted by a leader change.</summary>
+    private static Finding BackupAge(NodeFacts[] nodes, DateTime now)
+    {
+        const string Advice = "Look for the reason in the leader's log. Meanwhile, run kvctl snapshot save.";
+        BackupStatus newest = nodes.Select(node => node.Backups.Body!).MaxBy(backups => backups.LastSuccess)!;
+        if (now - newest.LastSuccess is not { } age)
+        {
+            return Finding.Warning("No backup has succeeded yet.", Advice);
+        }
+
+        string found = $"The last backup to {newest.Target} is {Time(age)} old";
+        return age.TotalMilliseconds > 2.0 * newest.IntervalMs ? Finding.Error($"{found}, which is over twice the interval.", Advice) : Finding.Ok($"{found}.");
+    }
+
+    private static Finding? Member(MemberRow row, ClusterView view, bool hasLeader)
+    {
+        string name = row.Name ?? row.Address ?? "?";
+        string silent = $"{name} does not respond: {row.Failure?.Message.TrimEnd('.') ?? "its client address is unknown"}.";
+        return row switch
+        {
+            { Status: null, Member: null } => Finding.Warning(silent, "Start that node, or remove it from the endpoints."),
+            { Status: null, Member.Healthy: true } => Finding.Warning(
+                $"{silent} The leader does reach it.", "Check its --advertise and its certificate for clients, and the network from here.", name),
+            { Status: null } => Finding.Error(silent, $"Start it, and read its log. If its data is lost, run kvctl member replace {name}.", name),
+            { Status.Phase: "quarantined" } => null,
+            { Status.Phase: { } phase and not "running" } => Finding.Warning(
+                $"{name} is {phase}{(row.Status.Detail is { Length: > 0 } detail ? $": {detail}" : "")}.", "Wait. If this lasts, read its log.", name),
+            { Status.Leader: null or "" } or { Member.Healthy: false } when hasLeader => Finding.Error(
+                $"{name} is running, but has no contact with the leader.", CheckPeerNetwork, name),
+            _ when hasLeader && row.LagBehind(view.CommitIndex) is > MaxLag and long lag => Finding.Warning(
+                $"{name} is {lag} entries behind.", "Watch kvctl top. If the lag does not shrink, check the member's disk and network.", name),
+            _ => null,
+        };
+    }
+}

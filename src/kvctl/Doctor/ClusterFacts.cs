@@ -1,0 +1,72 @@
+using System.Diagnostics;
+using RaftStore.Contracts;
+using RaftStore.Kvctl.Sessions;
+
+namespace RaftStore.Kvctl.Doctor;
+
+/// <summary>What the checks know about a cluster. Gathering it reads no keys, writes nothing, and needs no quorum.</summary>
+/// <param name="View">All members, including those that do not respond.</param>
+/// <param name="Nodes">The members that responded.</param>
+/// <param name="Now">This machine's time in UTC, after the last response.</param>
+internal sealed record ClusterFacts(ClusterView View, IReadOnlyList<NodeFacts> Nodes, DateTime Now)
+{
+    /// <summary>How often each clock is read. The quickest round trip gives the best estimate.</summary>
+    private const int ClockSamples = 3;
+
+    /// <summary>Queries all members in parallel.</summary>
+    /// <exception cref="Client.RaftStoreException">Every node denies access or has an untrusted certificate.</exception>
+    public static async Task<ClusterFacts> GatherAsync(Session session, NodeReader reader, CancellationToken cancellationToken)
+    {
+        ClusterView view = await ClusterView.TakeAsync(session, cancellationToken);
+        MemberRow[] reachable = [.. view.Rows.Where(row => row.Status is not null)];
+
+        // An idle member knows the hash at its last entry, and a busy one at the last few multiples of 1,000.
+        long[] indexes = [.. new[] { reachable.Max(row => row.Status!.AppliedIndex as long?), reachable.Min(row => row.Status!.StateHash?.Index) }
+            .OfType<long>().Distinct()];
+        NodeFacts[] nodes = await Task.WhenAll(reachable.Select(async row => new NodeFacts(row.Name ?? row.Address!, row.Endpoint!, row.Status!)
+        {
+            Hashes = [.. (await ReadHashesAsync(reader, row.Endpoint!, indexes, cancellationToken)).Append(row.Status!.StateHash).OfType<NodeStateHash>()],
+            Clock = await ReadClockAsync(reader, row.Endpoint!, cancellationToken),
+            Backups = await reader.GetAsync(row.Endpoint!, "/v1/backups", ApiJson.Default.BackupStatus, cancellationToken),
+        }));
+        return new ClusterFacts(view, nodes, DateTime.UtcNow);
+    }
+
+    private static Task<NodeStateHash?[]> ReadHashesAsync(NodeReader reader, Uri node, long[] indexes, CancellationToken cancellationToken) =>
+        Task.WhenAll(indexes.Select(async index =>
+            (await reader.GetAsync(node, $"/v1/status?at={index}", ApiJson.Default.NodeStatus, cancellationToken)).Body?.StateHash));
+
+    /// <summary>Estimates a node's clock offset as NTP does: the node read its clock at some moment during the round trip.</summary>
+    private static async Task<ClockOffset?> ReadClockAsync(NodeReader reader, Uri node, CancellationToken cancellationToken)
+    {
+        ClockOffset? best = null;
+        for (int i = 0; i < ClockSamples; i++)
+        {
+            (DateTime sent, long started) = (DateTime.UtcNow, Stopwatch.GetTimestamp());
+            if ((await reader.GetAsync(node, "/v1/status", ApiJson.Default.NodeStatus, cancellationToken)).Body?.Time is not { } time)
+            {
+                break;
+            }
+
+            TimeSpan half = Stopwatch.GetElapsedTime(started) / 2;
+            best = best?.Uncertainty < half ? best : new ClockOffset(time.ToUniversalTime() - sent - half, half);
+        }
+
+        return best;
+    }
+}
+
+/// <summary>What the checks know about a member that responded.</summary>
+internal sealed record NodeFacts(string Name, Uri Endpoint, NodeStatus Status)
+{
+    /// <summary>Its state hashes at a few applied indexes.</summary>
+    public required IReadOnlyList<NodeStateHash> Hashes { get; init; }
+
+    /// <summary>Null if the member does not report its time.</summary>
+    public required ClockOffset? Clock { get; init; }
+
+    public required NodeReply<BackupStatus> Backups { get; init; }
+}
+
+/// <summary>How far a clock is ahead of this machine's. The true offset differs by at most <paramref name="Uncertainty"/>.</summary>
+internal sealed record ClockOffset(TimeSpan Ahead, TimeSpan Uncertainty);

@@ -1,0 +1,130 @@
+using System.Formats.Tar;
+using System.IO.Compression;
+using System.Text.Json.Serialization.Metadata;
+using RaftStore.Contracts;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Doctor;
+
+/// <summary><c>debug bundle</c>: saves a cluster's diagnostics in one archive, for a bug report.</summary>
+/// <remarks>The bundle must hold no key, value or secret. So it is built from a fixed list of endpoints that serve none, and never from logs, flags, the
+/// environment or accounts. Statuses pass through this build's records, which drop any field that a newer server adds.</remarks>
+internal static class DebugCommand
+{
+    private const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+
+    public static Command Create()
+    {
+        var file = new Argument<string?>("FILE")
+        {
+            Description = "The archive to create. Default: raftstore-debug-TIME.tar.gz. An existing file is never overwritten.",
+            Arity = ArgumentArity.ZeroOrOne,
+        };
+        var bundle = new Command("bundle", "Saves the findings of doctor, and each member's status, settings and metrics, for a bug report. The archive holds "
+            + "no keys, values, accounts or secrets. It does hold the members' names and addresses. It needs no quorum.") { file };
+        bundle.SetAction(isWrite: false, (session, cancellationToken) => RunAsync(
+            session, session.Parsed.GetValue(file) ?? $"raftstore-debug-{DateTime.UtcNow:yyyyMMdd-HHmmss}.tar.gz", cancellationToken));
+        return new Command("debug", "Collects diagnostics.") { bundle };
+    }
+
+    private static async Task<int> RunAsync(Session session, string path, CancellationToken cancellationToken)
+    {
+        if (Path.Exists(path))
+        {
+            throw new UsageException($"'{path}' exists already; name a new file");
+        }
+
+        using NodeReader reader = new(session);
+        ClusterFacts cluster = await ClusterFacts.GatherAsync(session, reader, cancellationToken);
+        if (!cluster.View.HasReachableNode)
+        {
+            session.Note("debug bundle: " + cluster.View.DescribeUnreachable(session));
+            return ExitCode.Unavailable;
+        }
+
+        cluster = cluster with { Nodes = [.. cluster.Nodes.Select(Redact)] };
+        Diagnosis diagnosis = new(cluster);
+        Part[][] ofNodes = await Task.WhenAll(cluster.Nodes.Select((node, index) => ReadNodeAsync(reader, node, index + 1, cancellationToken)));
+        Part[] parts =
+        [
+            Part.Text("doctor.txt", diagnosis.ToText(int.MaxValue)),
+            Part.Text("doctor.json", diagnosis.ToJson()),
+            Part.Of("cluster.json", new(cluster.View.Cluster, Status: 0), ApiJson.Default.ClusterStatus),
+            .. ofNodes.SelectMany(node => node),
+        ];
+        string[] missing = [.. cluster.View.Rows.Where(row => row.Status is null).Select(row => $"{row.Name ?? row.Address}: no response"),
+            .. parts.Where(part => part.Reply.Body is null).Select(part => $"{part.Name}: {part.Reply.Failure}")];
+        string manifest = Json.Write(json =>
+        {
+            json.WriteString("time", cluster.Now);
+            json.WriteString("kvctlVersion", typeof(DebugCommand).Assembly.GetName().Version?.ToString(fieldCount: 3));
+            Json.WriteTexts(json, "missing", missing);
+        });
+        Save(path, parts.Prepend(Part.Text("manifest.json", manifest + "\n")));
+        Array.ForEach(missing, part => session.Note($"missing in the bundle: {part}"));
+        session.Print(session.IsJson
+            ? Json.Write(json => json.WriteString("file", path)) + "\n" : $"saved the diagnostics of {Words.Count(cluster.Nodes.Count, "member")} to {path}\n");
+        return ExitCode.Ok;
+    }
+
+    /// <summary>Removes the backups' target and error text. Both come from outside RaftStore, and may quote credentials or a signed URL.</summary>
+    private static NodeFacts Redact(NodeFacts node)
+    {
+        return node.Backups.Body is not { } backups ? node
+            : node with { Backups = node.Backups with { Body = backups with { Target = Hide(backups.Target), LastError = Hide(backups.LastError) } } };
+
+        static string? Hide(string? text) => string.IsNullOrEmpty(text) ? text : "(redacted)";
+    }
+
+    /// <param name="number">Keeps the folders apart: during a replacement, two members have the same name.</param>
+    private static async Task<Part[]> ReadNodeAsync(NodeReader reader, NodeFacts node, int number, CancellationToken cancellationToken)
+    {
+        string folder = $"members/{number}-{string.Concat(node.Name.Where(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_').Take(63))}";
+        return
+        [
+            Part.Of($"{folder}/status.json", new(node.Status, Status: 200), ApiJson.Default.NodeStatus),
+            Part.Of($"{folder}/backups.json", node.Backups, ApiJson.Default.BackupStatus),
+            new($"{folder}/settings.json", await reader.GetAsync(node.Endpoint, "/v1/cluster/settings?consistency=stale", cancellationToken)),
+            new($"{folder}/metrics.txt", await reader.GetAsync(node.Endpoint, "/metrics", cancellationToken)),
+        ];
+    }
+
+    private static void Save(string path, IEnumerable<Part> parts)
+    {
+        bool isCreated = false;
+        try
+        {
+            using FileStream file = new(path, FileMode.CreateNew, FileAccess.Write);
+            isCreated = true;
+            using TarWriter archive = new(new GZipStream(file, CompressionLevel.Optimal));
+            foreach (Part part in parts.Where(part => part.Reply.Body is not null))
+            {
+                archive.WriteEntry(new PaxTarEntry(TarEntryType.RegularFile, $"raftstore-debug/{part.Name}")
+                {
+                    DataStream = new MemoryStream(part.Reply.Body!),
+                    Mode = OwnerOnly,
+                });
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or ArgumentException)
+        {
+            string reason = FileErrors.Of(path, e);
+            if (isCreated)
+            {
+                File.Delete(path);
+            }
+
+            throw new UsageException($"'{path}' cannot be written: {reason}");
+        }
+    }
+
+    /// <summary>A file of the bundle, or the reason why it is missing.</summary>
+    private sealed record Part(string Name, NodeReply<byte[]> Reply)
+    {
+        public static Part Text(string name, string text) => new(name, new(Encoding.UTF8.GetBytes(text), Status: 200));
+
+        public static Part Of<T>(string name, NodeReply<T> reply, JsonTypeInfo<T> type)
+            where T : class => reply.Body is { } body ? Text(name, Json.Line(body, type)) : new(name, new(Body: null, reply.Status));
+    }
+}

@@ -1,0 +1,34 @@
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Doctor;
+
+/// <summary><c>doctor</c>: checks a cluster, and says what to do about each problem.</summary>
+internal static class DoctorCommand
+{
+    public static Command Create()
+    {
+        var strict = new Option<bool>("--strict") { Description = "Exit with 6 for warnings too." };
+        var command = new Command("doctor", "Checks the members, their agreement, versions, sync time, clocks, limits, memory, certificates and backups, and "
+            + "says what to do about each problem. It changes nothing and needs no quorum. Exits with 6 if it finds an error, and with 4 if no node responds.")
+        {
+            strict,
+        };
+        command.SetAction(isWrite: false, async (session, cancellationToken) =>
+        {
+            using NodeReader reader = new(session);
+            ClusterFacts cluster = await ClusterFacts.GatherAsync(session, reader, cancellationToken);
+            Diagnosis diagnosis = new(cluster);
+            if (!cluster.View.HasReachableNode && !session.IsJson)
+            {
+                session.Note("doctor: " + cluster.View.DescribeUnreachable(session));
+                return ExitCode.Unavailable;
+            }
+
+            session.Print(session.IsJson ? diagnosis.ToJson() : diagnosis.ToText(session.Io.IsOutputTerminal ? session.Io.TerminalWidth() : int.MaxValue));
+            return !cluster.View.HasReachableNode ? ExitCode.Unavailable
+                : diagnosis.Verdict >= (session.Parsed.GetValue(strict) ? Severity.Warning : Severity.Error) ? ExitCode.CheckFailed : ExitCode.Ok;
+        });
+        return command;
+    }
+}

@@ -1,0 +1,190 @@
+using RaftStore.Contracts;
+using static RaftStore.Kvctl.Doctor.Units;
+
+namespace RaftStore.Kvctl.Doctor;
+
+/// <summary>Checks each member's machine and resources. A check yields its problems and then its summary, or nothing if it has no data.</summary>
+internal static class NodeChecks
+{
+    /// <summary>An SSD syncs within a few milliseconds, and a cloud volume within about ten.</summary>
+    private const long SlowSyncUs = 25_000;
+
+    /// <summary>The default of <c>--election-timeout-min</c>, for builds that do not report theirs.</summary>
+    private const int DefaultElectionTimeoutMs = 1000;
+
+    /// <summary>The share of a limit at which a warning leaves time to react.</summary>
+    private const double HighUse = 0.8;
+
+    /// <summary>A full store and a busy node use most of the memory budget by design, so the warning comes later.</summary>
+    private const double HighMemoryUse = 0.95;
+
+    /// <summary>NTP keeps clocks within milliseconds, so a clock that is off by this much is not synchronized.</summary>
+    private static readonly TimeSpan MaxClockOffset = TimeSpan.FromSeconds(1);
+
+    /// <summary>The node's log starts to warn at the same time.</summary>
+    private static readonly TimeSpan RenewalPeriod = TimeSpan.FromDays(30);
+
+    public static IEnumerable<Finding> Sync(ClusterFacts cluster)
+    {
+        const string Advice = "Put the data directory on an SSD, and keep other heavy writers off that disk. iostat -x 1 shows its load.";
+        NodeFacts[] nodes = [.. cluster.Nodes.Where(node => node.Status.SyncLatency is { MaxUs: > 0 })];
+        foreach (NodeFacts node in nodes.Where(node => node.Status.SyncLatency!.P99Us > SlowSyncUs))
+        {
+            string found = $"{node.Name} needs {P99(node)} to sync its log (99th percentile).";
+            yield return node.Status.SyncLatency!.P99Us / 1000 >= (node.Status.Timeouts?.ElectionTimeoutMinMs ?? DefaultElectionTimeoutMs) / 2
+                ? Finding.Error($"{found} That is over half the election timeout.", Advice, node.Name)
+                : Finding.Warning($"{found} Writes wait for the syncs of a majority.", Advice, node.Name);
+        }
+
+        if (nodes.MaxBy(node => node.Status.SyncLatency!.P99Us) is { } slowest)
+        {
+            yield return Finding.Ok($"The slowest disk, on {slowest.Name}, syncs in {P99(slowest)} (99th percentile).");
+        }
+
+        static string P99(NodeFacts node) => Time(TimeSpan.FromMicroseconds(Math.Min(node.Status.SyncLatency!.P99Us, int.MaxValue)));
+    }
+
+    public static IEnumerable<Finding> Clock(ClusterFacts cluster)
+    {
+        const string Advice = "Synchronize the clock with NTP. Consensus does not need it, but certificates, logins, backups and restores do.";
+        NodeFacts[] nodes = [.. cluster.Nodes.Where(node => node.Clock is not null).OrderBy(node => node.Clock!.Ahead)];
+        if (nodes.Length == 0)
+        {
+            yield break;
+        }
+
+        // The median is the reference, so that one wrong clock does not make the others look wrong. This machine's clock breaks a tie.
+        NodeFacts reference = nodes[((nodes.Length - 1) / 2)..((nodes.Length / 2) + 1)].MinBy(node => node.Clock!.Ahead.Duration())!;
+        foreach ((string? name, ClockOffset clock) in nodes.Select(node => ((string?)node.Name, node.Clock!)).Append((null, new(default, default))))
+        {
+            TimeSpan ahead = clock.Ahead - reference.Clock!.Ahead;
+            if (ahead.Duration() > MaxClockOffset + clock.Uncertainty + reference.Clock.Uncertainty)
+            {
+                string direction = ahead > TimeSpan.Zero ? "ahead of" : "behind";
+                yield return Finding.Warning($"The clock of {name ?? "this machine"} is {Time(ahead)} {direction} that of {reference.Name}.", Advice, name);
+            }
+        }
+
+        yield return Finding.Ok(nodes.Length == 1
+            ? $"The clock of {reference.Name} differs from this machine's by {Time(reference.Clock!.Ahead)}."
+            : $"The clocks of {Names(nodes.OrderBy(node => node.Name))} differ by {Time(nodes[^1].Clock!.Ahead - nodes[0].Clock!.Ahead)}.");
+    }
+
+    public static IEnumerable<Finding> Limits(ClusterFacts cluster)
+    {
+        const string MakeSpace = "Delete keys, or raise --max-memory of the smallest voter (and quotaBytes or --quota, if you set them).";
+        foreach (Finding finding in cluster.Nodes.SelectMany(NodeLimits))
+        {
+            yield return finding;
+        }
+
+        // All members hold the same keys, so one finding is enough. History does not count, because puts displace it.
+        if (cluster.Nodes.Select(node => node.Status.Quota).Where(quota => quota is { LimitBytes: > 0 })
+            .MaxBy(quota => (quota!.ReadOnly, quota.Alarm, Share(quota))) is not { } fullest)
+        {
+            yield break;
+        }
+
+        string found = $"The store uses {Share(fullest) * 100:0} % of its quota of {Size(fullest.LimitBytes)}, without history.";
+        yield return fullest switch
+        {
+            { ReadOnly: true } => Finding.Error("The cluster is read-only.", "If the store is full, delete keys. Then run kvctl settings set readOnly=0."),
+            { Alarm: true } => Finding.Error($"The store is at or near its quota of {Size(fullest.LimitBytes)}, where puts are refused.", MakeSpace),
+            { UsedBytes: null } => Finding.Skipped("The size of the store is hidden from you.", "Use an account with the permission metrics."),
+            _ => Share(fullest) >= HighUse ? Finding.Warning(found, MakeSpace) : Finding.Ok(found),
+        };
+
+        static double Share(NodeQuota quota) => ((double)(quota.UsedBytes ?? 0) - (quota.HistoryBytes ?? 0)) / quota.LimitBytes;
+    }
+
+    public static IEnumerable<Finding> Memory(ClusterFacts cluster)
+    {
+        const string Advice = "Raise its --max-memory, or delete keys. kvctl status shows what uses the memory.";
+        foreach (NodeFacts node in cluster.Nodes.Where(node => node.Status.HasMemory == false))
+        {
+            yield return Finding.Error($"{node.Name} is short of memory. As leader, it refuses puts.", Advice, node.Name);
+        }
+
+        NodeFacts[] nodes = [.. cluster.Nodes.Where(node => node.Status.Memory is { LimitBytes: > 0 }).OrderBy(node => node.Status.Memory!.LimitBytes)];
+        foreach (NodeFacts node in nodes.Where(node => node.Status.HasMemory != false && Share(node) >= HighMemoryUse))
+        {
+            yield return Finding.Warning(Use(node), Advice, node.Name);
+        }
+
+        if (nodes.Where(node => node.Status.Role != "learner").ToArray() is [var least, .., var most] && Budget(least) <= Budget(most) / 2)
+        {
+            yield return Finding.Warning(
+                $"{least.Name} has a memory budget of {Size(Budget(least))}, but {most.Name} has {Size(Budget(most))}. The smallest voter sets the quota.",
+                "Give all voters the same --max-memory.", least.Name);
+        }
+
+        if (nodes.MaxBy(Share) is { } fullest)
+        {
+            yield return Finding.Ok($"{Use(fullest)} No member is closer to its limit.");
+        }
+
+        static long Budget(NodeFacts node) => node.Status.Memory!.LimitBytes;
+        static double Share(NodeFacts node) => (double)node.Status.Memory!.UsedBytes / Budget(node);
+        static string Use(NodeFacts node) => $"{node.Name} uses {Size(node.Status.Memory!.UsedBytes)} of its memory budget of {Size(Budget(node))}.";
+    }
+
+    public static IEnumerable<Finding> Certificates(ClusterFacts cluster)
+    {
+        const string Advice = "Replace its files with a renewed certificate. The node reloads them without a restart.";
+        NodeFacts[] nodes = [.. cluster.Nodes.Where(node => node.Status.Certificates is not null)];
+        var all = nodes.SelectMany(node => node.Status.Certificates!.Select(one => (node.Name, one.For, Left: one.NotAfter.ToUniversalTime() - cluster.Now)))
+            .OrderBy(one => one.Left).ToArray();
+        foreach ((string name, string purpose, TimeSpan left) in all.Where(one => one.Left < RenewalPeriod))
+        {
+            yield return left > TimeSpan.Zero
+                ? Finding.Warning($"The certificate of {name} for {purpose} expires in {Time(left)}.", Advice, name)
+                : Finding.Error($"The certificate of {name} for {purpose} expired {Time(left)} ago.", Advice, name);
+        }
+
+        foreach (NodeFacts node in nodes)
+        {
+            ClusterMember? member = cluster.View.Rows.FirstOrDefault(row => row.Status == node.Status)?.Member;
+            foreach ((string purpose, string? url) in new[] { ("clients", member?.Client), ("nodes", $"tcp://{member?.Peer}") })
+            {
+                if (Uri.TryCreate(url, UriKind.Absolute, out Uri? address) && address is { Host.Length: > 0, IsLoopback: false }
+                    && node.Status.Certificates!.All(one => one.For != purpose))
+                {
+                    yield return Finding.Warning($"{node.Name} serves {purpose} at {address.Authority} without TLS.",
+                        "Unless the network or a proxy encrypts this traffic, set up TLS: see docs/security.md.", node.Name);
+                }
+            }
+        }
+
+        if (nodes.Length > 0)
+        {
+            yield return Finding.Ok(all.Length == 0 ? "No member uses TLS." : $"The first certificate expires in {Time(all[0].Left)}.");
+        }
+    }
+
+    private static IEnumerable<Finding> NodeLimits(NodeFacts node)
+    {
+        if (node.Status.HasLogSpace == false)
+        {
+            string needs = node.Status.Disk is { } disk ? $": it has {Size(disk.FreeBytes)} free, and needs {Size(disk.NeededBytes)}" : "";
+            yield return Finding.Error($"The disk of {node.Name} is full{needs}.",
+                "Enlarge the disk, or delete keys and run kvctl compact. Never remove files from the data directory.", node.Name);
+        }
+
+        if (node.Status.Connections is not { Limit: > 0 } connections)
+        {
+            yield break;
+        }
+
+        string raise = connections.LimitedBy == "open-files" ? "its limit on open files (LimitNOFILE or ulimit -n)" : $"its --{connections.LimitedBy}";
+        if (connections.Open >= connections.Limit * HighUse)
+        {
+            yield return Finding.Warning($"{node.Name} has {connections.Open} client connections, and allows {connections.Limit}.",
+                $"Look for a client that leaks connections, or raise {raise}.", node.Name);
+        }
+        else if (connections.LimitedBy == "open-files")
+        {
+            yield return Finding.Warning($"{node.Name} may open too few files, so it allows only {connections.Limit} client connections.",
+                $"Raise {raise} to 65536, and restart it.", node.Name);
+        }
+    }
+}

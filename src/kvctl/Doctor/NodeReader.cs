@@ -1,0 +1,65 @@
+using System.Text.Json.Serialization.Metadata;
+using RaftStore.Kvctl.Sessions;
+
+namespace RaftStore.Kvctl.Doctor;
+
+/// <summary>The response of one node to one GET.</summary>
+/// <param name="Body">Null if the request failed.</param>
+/// <param name="Status">The HTTP status; 0 if there was no usable response.</param>
+internal readonly record struct NodeReply<T>(T? Body, int Status)
+    where T : class
+{
+    /// <summary>Why there is no body, in a few words. The text never quotes the node.</summary>
+    public string Failure => Status switch
+    {
+        0 => "no valid response",
+        401 or 403 => "permission denied",
+        404 => "its version is too old",
+        _ => $"HTTP status {Status}",
+    };
+}
+
+/// <summary>Sends GET requests to single nodes, without retries. A failure is a result, not an exception. Thread-safe.</summary>
+internal sealed class NodeReader(Session session) : IDisposable
+{
+    /// <summary>The longest response. The metrics are the longest, with far less than 1 MiB.</summary>
+    private const int MaxResponseBytes = 16 << 20;
+
+    private readonly HttpClient _http = new(new SocketsHttpHandler { AllowAutoRedirect = false, UseProxy = false, SslOptions = session.Tls ?? new() })
+    {
+        Timeout = session.Timeout,
+        MaxResponseContentBufferSize = MaxResponseBytes,
+        DefaultRequestHeaders = { Authorization = session.Authorization },
+    };
+
+    public void Dispose() => _http.Dispose();
+
+    /// <summary>Gets a body as it is.</summary>
+    public async Task<NodeReply<byte[]>> GetAsync(Uri node, string target, CancellationToken cancellationToken)
+    {
+        try
+        {
+            using HttpResponseMessage response = await _http.GetAsync(new Uri(node, target), cancellationToken);
+            return new(response.IsSuccessStatusCode ? await response.Content.ReadAsByteArrayAsync(cancellationToken) : null, (int)response.StatusCode);
+        }
+        catch (Exception e) when (e is HttpRequestException || (e is OperationCanceledException && !cancellationToken.IsCancellationRequested))
+        {
+            return default;
+        }
+    }
+
+    /// <summary>Gets a JSON body. Unknown fields are dropped.</summary>
+    public async Task<NodeReply<T>> GetAsync<T>(Uri node, string target, JsonTypeInfo<T> type, CancellationToken cancellationToken)
+        where T : class
+    {
+        NodeReply<byte[]> reply = await GetAsync(node, target, cancellationToken);
+        try
+        {
+            return new(reply.Body is null ? null : JsonSerializer.Deserialize(reply.Body, type), reply.Status);
+        }
+        catch (JsonException)
+        {
+            return default;
+        }
+    }
+}

@@ -1,0 +1,118 @@
+using System.Text.Json;
+using RaftStore.Contracts;
+using RaftStore.Kvctl.Tests.Fakes;
+
+namespace RaftStore.Kvctl.Tests.Doctor;
+
+public sealed class DoctorCommandTests : IDisposable
+{
+    /// <summary>Each problem, by the start of its only finding: severity, check and message.</summary>
+    private static readonly Dictionary<string, Action<FakeCluster>> Problems = new()
+    {
+        ["warning members: n3 does not respond"] = cluster => cluster.Stop(3),
+        ["warning members: n2 is loading"] = Second(status => status with { Phase = "loading" }),
+        ["error members: n2 is running, but has no contact"] = Second(status => status with { Leader = null }),
+        ["warning members: n2 is 49999 entries behind"] = Second(status => status with { AppliedIndex = 1 }),
+        ["warning members: A cluster of 2 voters survives 0"] = cluster => cluster.Listed = one => one.Id == "3" ? one with { Role = "learner" } : one,
+        ["error agreement: n2 is quarantined"] = Second(status => status with { Phase = "quarantined" }),
+        ["error agreement: The states differ at applied index 50000: n1, n3 against n2"] = Second(status => status with { StateHash = new(50_000, "bb") }),
+        ["warning agreement: The heartbeat intervals and election timeouts differ"] = Second(status => status with { Timeouts = new(500, 5000) }),
+        ["warning versions: The members run different versions"] = Second(status => status with { Version = "1.1.0" }),
+        ["warning versions: The upgrade is not finalized"] = cluster => cluster.Every = status => status with { MaxRulesVersion = 5 },
+        ["warning sync: n2 needs 40 ms"] = Second(status => status with { SyncLatency = new(1, 40_000, 40_000) }),
+        ["error sync: n2 needs 600 ms"] = Second(status => status with { SyncLatency = new(1, 600_000, 600_000) }),
+        ["warning clock: The clock of n2 is 3 hours behind"] = Second(status => status with { Time = DateTime.UtcNow.AddHours(-3.5) }),
+        ["warning clock: The clock of this machine is 3 hours behind"] = cluster => cluster.Every = one => one with { Time = DateTime.UtcNow.AddHours(3.5) },
+        ["error limits: The disk of n2 is full"] = Second(status => status with { HasLogSpace = false }),
+        ["warning limits: n2 has 900 client connections"] = Second(status => status with { Connections = new(900, 1000, "max-memory") }),
+        ["warning limits: n2 may open too few files"] = Second(status => status with { Connections = new(1, 800, "open-files") }),
+        ["warning limits: The store uses 85 %"] = Second(status => status with { Quota = new(900, 50, 1000) }),
+        ["error limits: The store is at or near its quota"] = Second(status => status with { Quota = new(950, 0, 1000, Alarm: true) }),
+        ["error limits: The cluster is read-only"] = Second(status => status with { Quota = new(1, 0, 1000, Alarm: true, ReadOnly: true) }),
+        ["skipped limits: The size of the store is hidden"] = cluster => cluster.Every = status => status with { Quota = new(LimitBytes: 1000) },
+        ["error memory: n2 is short of memory"] = Second(status => status with { HasMemory = false }),
+        ["warning memory: n2 uses 1000 MiB"] = Second(status => status with { Memory = new(1000 << 20, 1 << 30) }),
+        ["warning memory: n2 has a memory budget of 256 MiB"] = Second(status => status with { Memory = new(1, 256 << 20) }),
+        ["warning certificates: The certificate of n2 for nodes expires in 5 days"] = Certificate(days: 5.5),
+        ["error certificates: The certificate of n2 for nodes expired 5 days ago"] = Certificate(days: -5.5),
+        ["warning certificates: n2 serves nodes at db:7500 without"] = cluster => cluster.Listed = one => one.Id == "2" ? one with { Peer = "db:7500" } : one,
+        ["warning backups: Automatic backups are off."] = cluster => cluster.Backups = _ => Reply.Json(200, "{}"),
+        ["warning backups: Automatic backups are off on n2"] = SecondBackups(Reply.Json(200, "{}")),
+        ["warning backups: No backup has succeeded"] = cluster => cluster.Backups = _ => Reply.Json(200, """{"target":"/b","intervalMs":1000}"""),
+        ["error backups: The last backup of n2 failed: no space"] = SecondBackups(FakeCluster.BackupsOf(TimeSpan.Zero, ",\"lastError\":\"no space\"")),
+        ["error backups: The last backup to s3://bucket/prod is 5 hours old"] = cluster => cluster.Backups = _ => FakeCluster.BackupsOf(new(5, 30, 0)),
+        ["skipped backups: The backups of n2 are unknown: its version is too old"] = SecondBackups(Reply.Problem(404, "not-found", outcome: null)),
+        ["skipped backups: The backups of n2 are unknown: permission denied"] = SecondBackups(Reply.Problem(403, "forbidden", outcome: null)),
+        ["skipped clock: No member reported"] = cluster => cluster.Every = status => status with { Time = null },
+    };
+
+    private readonly FakeCluster _cluster = new();
+
+    public static TheoryData<string> Findings => [.. Problems.Keys];
+
+    public void Dispose() => _cluster.Dispose();
+
+    [Fact]
+    public async Task Doctor_HealthyCluster_PassesEveryCheckAndOnlyReads()
+    {
+        Shell.Ran ran = await _cluster.RunAsync("doctor", "--strict");
+
+        Assert.True(ran.Code == 0, ran.Text);
+        Assert.Equal(["members", "agreement", "versions", "sync", "clock", "limits", "memory", "certificates", "backups"],
+            ran.Text.Split('\n').Where(line => line.StartsWith("ok ", StringComparison.Ordinal)).Select(line => line[2..].TrimStart().Split(' ')[0]));
+        Assert.All(_cluster.Requests, request => Assert.Equal("GET", request.Method));
+    }
+
+    [Theory]
+    [MemberData(nameof(Findings))]
+    public async Task Doctor_OneProblem_IsTheOnlyFindingAndHasAdvice(string expected)
+    {
+        Problems[expected](_cluster);
+
+        Shell.Ran ran = await _cluster.RunAsync("doctor", "-o", "json");
+
+        Assert.StartsWith(expected, Assert.Single(ProblemsIn(ran)), StringComparison.Ordinal);
+        Assert.Equal(expected.StartsWith("error", StringComparison.Ordinal) ? 6 : 0, ran.Code);
+        Assert.Equal(expected.StartsWith("skipped", StringComparison.Ordinal) ? 0 : 6, (await _cluster.RunAsync("doctor", "--strict")).Code);
+    }
+
+    [Fact]
+    public async Task Doctor_NoNodeResponds_ExitsWith4()
+    {
+        _cluster.Stop(1);
+
+        Shell.Ran ran = await _cluster.RunAsync("doctor", "-o", "json");
+
+        Assert.Equal(4, ran.Code);
+        Assert.Contains("error members: No node responds.", ProblemsIn(ran));
+    }
+
+    [Fact]
+    public async Task Status_MixedVersions_ShowsThemAndTheNextStep()
+    {
+        _cluster.Second = status => status with { Version = "1.1.0", MaxRulesVersion = 5 };
+
+        Shell.Ran ran = await _cluster.RunAsync("status");
+
+        Assert.Matches(@"n2 .* 1\.1\.0 +healthy", ran.Text);
+        Assert.Contains("1.0.0 (rules up to 4) on n1, n3; 1.1.0 (rules up to 5) on n2. The cluster uses rules version 4.", ran.Error, StringComparison.Ordinal);
+        Assert.Equal(0, ran.Code);
+    }
+
+    /// <summary>The findings that are not ok. Each must say what to do.</summary>
+    private static string[] ProblemsIn(Shell.Ran ran)
+    {
+        JsonElement[] found = [.. JsonSerializer.Deserialize<JsonElement>(ran.Text).GetProperty("findings").EnumerateArray()
+            .Where(finding => finding.GetProperty("severity").GetString() != "ok")];
+        Assert.All(found, finding => Assert.NotEmpty(finding.GetProperty("advice").GetString()!));
+        return [.. found.Select(finding => $"{finding.GetProperty("severity")} {finding.GetProperty("check")}: {finding.GetProperty("message")}")];
+    }
+
+    private static Action<FakeCluster> Second(Func<NodeStatus, NodeStatus> change) => cluster => cluster.Second = change;
+
+    private static Action<FakeCluster> Certificate(double days) =>
+        Second(status => status with { Certificates = [new("nodes", DateTime.UtcNow.AddDays(days))] });
+
+    private static Action<FakeCluster> SecondBackups(Reply reply) =>
+        cluster => cluster.Backups = number => number == 2 ? reply : FakeCluster.BackupsOf(TimeSpan.Zero);
+}

@@ -1,0 +1,252 @@
+using System.Text.Json;
+using System.Text.RegularExpressions;
+using RaftStore.Kv;
+
+namespace RaftStore.Integration.Upgrade;
+
+/// <summary>This build and an older one with a lower rules version, in one cluster. <c>OLD_RAFTSTORE</c> names the older <c>raftstore.dll</c>.</summary>
+public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
+{
+    private static readonly string Old = Environment.GetEnvironmentVariable("OLD_RAFTSTORE") ?? "";
+    private static readonly string New = ServerProgram.DllPath;
+
+    // Frequent snapshots and no retained log make each build load the other's snapshots. The older build knows only the flag's former name.
+    private readonly TestCluster _cluster = new(3, "--snapshot-log-size", "256KiB", "--kept-log-size", "0");
+
+    private IReadOnlyList<TestNode> Nodes => _cluster.Nodes;
+
+    public void Dispose() => _cluster.Dispose();
+
+    [Fact]
+    public async Task RollingUpgrade_BackAndForthUnderCheck_IsLinearizable()
+    {
+        await StartAsync(Old, Old, Old);
+        long oldRules = await RulesAsync(Nodes[0]);
+        Assert.InRange(oldRules, 1, (int)RulesVersion.Latest - 1);
+        using ServerProcess check = ServerProcess.StartProgram([.. Programs.Kvctl, "check", "--duration", "1h", "--rate", "600", "--clients", "16",
+            "-o", "json", "--report", Path.Combine(_cluster.Directory, "report.html"), "--endpoints", Endpoints(Nodes)]);
+        await WritesContinueAsync();
+
+        await RollAsync(New);
+        Assert.Contains("The upgrade is not finalized", await KvctlAsync(0, Nodes, "status"), StringComparison.Ordinal);
+        await RollAsync(Old);
+        await RollAsync(New);
+        Assert.Equal(oldRules, await RulesAsync(await _cluster.LeaderAsync()));
+        output.WriteLine(await KvctlAsync(0, [(await _cluster.FollowersAsync())[0]], "upgrade", "finalize"));
+        await WritesContinueAsync();
+        Assert.All(await Task.WhenAll(Nodes.Select(RulesAsync)), rules => Assert.Equal((int)RulesVersion.Latest, rules));
+
+        check.Signal(Signals.Terminate);
+        await check.ExitCodeAsync();
+        string result = check.Output.Split('\n').Single(line => line.StartsWith('{'));
+        JsonElement summary = JsonSerializer.Deserialize<JsonElement>(result);
+        output.WriteLine($"{result}\nThe longest time without an acknowledged write: {summary.GetProperty("longestWithoutWriteMs")} ms");
+        Assert.True(summary.GetProperty("verdict").GetString() == "linearizable", check.Output);
+    }
+
+    [Fact]
+    public async Task MixedCluster_BeforeFinalizing_NothingStopsTheOlderBuild()
+    {
+        await StartAsync(New, Old, Old);
+        (TestNode newer, TestNode older) = (Nodes[0], Nodes[1]);
+        foreach ((TestNode leader, TestNode entry) in new[] { (newer, newer), (newer, older), (older, newer) })
+        {
+            await LeadAsync(leader);
+            await SendNewFeaturesAsync(entry);
+        }
+
+        string status = await KvctlAsync(0, Nodes, "status");
+        output.WriteLine(status);
+        Assert.Contains("The members run different versions", status, StringComparison.Ordinal);
+        Assert.Contains("n2 supports only version", await KvctlAsync(3, [newer], "upgrade", "finalize"), StringComparison.Ordinal);
+        Assert.Contains("older version", await KvctlAsync(3, [older], "upgrade", "finalize"), StringComparison.Ordinal);
+
+        // Each build joins the other through a snapshot.
+        await DropOldestLogAsync();
+        TestNode joined = await JoinThroughSnapshotAsync("n4", New, leader: older);
+        await JoinThroughSnapshotAsync("n5", Old, leader: newer);
+        await StatesAgreeAsync();
+
+        // The older build opens directories that the newer one created, by bootstrapping and by joining.
+        await RestartAsync(newer, Old);
+        await RestartAsync(joined, Old);
+        await StatesAgreeAsync();
+    }
+
+    [Fact]
+    public async Task OlderBuild_AfterFinalizing_IsRefusedAndHarmsNothing()
+    {
+        await StartAsync(Old, Old, Old);
+        await _cluster.PutAsync(Nodes[0], "kept", "value");
+        foreach (TestNode node in Nodes)
+        {
+            await RestartAsync(node, New);
+        }
+
+        await KvctlAsync(0, Nodes, "upgrade", "finalize");
+        await _cluster.PutAsync(Nodes[2], "after", "value");
+        Assert.Equal(0, await Nodes[2].StopAsync());
+        Nodes[2].DllPath = Old;
+        Nodes[2].Start();
+        Assert.Matches("newer version|too old", await RefusalAsync(Nodes[2]));
+
+        using TestNode joining = new(_cluster, "n4") { Joins = Nodes[0].ClientAddress, DllPath = Old };
+        joining.Start();
+        Assert.Contains("The build of n4 is too old", await RefusalAsync(joining), StringComparison.Ordinal);
+
+        Nodes[2].DllPath = New;
+        Nodes[2].Start();
+        Assert.Equal("value", (await _cluster.GetAsync(Nodes[2], "kept")).Value);
+        await StatesAgreeAsync();
+    }
+
+    private static string Endpoints(IEnumerable<TestNode> nodes) => string.Join(',', nodes.Select(node => node.ClientAddress));
+
+    private static async Task<long> RulesAsync(TestNode node) => Math.Max(1, await TestCluster.StatusNumberAsync(node, "rulesVersion"));
+
+    private static async Task<string> KvctlAsync(int expectedCode, IEnumerable<TestNode> nodes, params string[] arguments)
+    {
+        (int code, string printed) = await ServerProcess.KvctlAsync([.. arguments, "--endpoints", Endpoints(nodes)]);
+        Assert.True(code == expectedCode, $"kvctl {arguments[0]} exited with {code}:\n{printed}");
+        return printed;
+    }
+
+    /// <summary>Sends what only a newer rules version allows, and what it applies differently. Any response will do, as long as no node stops.</summary>
+    private async Task SendNewFeaturesAsync(TestNode node)
+    {
+        string longKey = new('k', 5000);
+        string puts = string.Join(',', Enumerable.Range(0, 100).Select(i => $$$"""{"put":{"key":"t/{{{i}}}","value":"v"}}"""));
+        (HttpMethod Method, string Path, string Body)[] requests =
+        [
+            (HttpMethod.Post, "/v3/kv/compaction", "{}"),
+            (HttpMethod.Put, $"/v1/kv/{longKey}", "v"),
+            (HttpMethod.Delete, $"/v1/kv/{longKey}?prev=true", ""),
+            (HttpMethod.Delete, $"/v1/kv?prefix={longKey}", ""),
+            (HttpMethod.Post, "/v1/txn", $$$"""{"encoding":"utf8","success":[{"get":{"prefix":"{{{longKey}}}"}}]}"""),
+            (HttpMethod.Post, "/v1/txn", $$$"""{"encoding":"utf8","success":[{{{puts}}},{"get":{"prefix":"t/"}},{"delete":{"prefix":"u/","prev":true}}]}"""),
+            (HttpMethod.Post, "/v3/kv/txn", """{"success":[{"request_delete_range":{"key":"eg==","range_end":"AA=="}},{"request_put":{"key":"eg=="}}]}"""),
+            (HttpMethod.Post, "/v3/kv/put", """{"key":"dC8x","ignore_value":true}"""),
+            (HttpMethod.Put, "/v1/kv/large", new string('v', 1_400_000)),
+            (HttpMethod.Put, "/v1/kv/short?ttl=1s", "v"),
+            (HttpMethod.Post, "/v1/revision/bump", """{"above":5}"""),
+            (HttpMethod.Patch, "/v1/cluster/settings", """{"keyBytesMax":65536}"""),
+            (HttpMethod.Patch, "/v1/cluster/settings", """{"quotaBytes":0,"rangeKeysMax":0,"historyAge":"none"}"""),
+            (HttpMethod.Patch, "/v1/cluster/settings", """{"clientLeasesMax":1000,"historyPercent":30}"""),
+            (HttpMethod.Post, "/v3/auth/role/add", """{"name":"system:node 1"}"""),
+            (HttpMethod.Put, "/v1/auth/roles/long", $$"""{"permissions":[{"prefix":"{{longKey}}","access":"read"}]}"""),
+            (HttpMethod.Put, "/v1/auth/roles/app", """{"permissions":[{"prefix":"app/","access":"readwrite"}],"admin":["metrics"]}"""),
+            (HttpMethod.Put, "/v1/auth/users/ada", """{"password":"secret"}"""),
+            (HttpMethod.Post, "/v1/auth/login", """{"user":"ada","password":"secret"}"""),
+            (HttpMethod.Post, "/v1/auth/tokens", """{"name":"machine","ttl":"1h"}"""),
+        ];
+        await _cluster.PutAsync(node, "t/1", "v");
+        (int Status, string Body)[] responses = await Task.WhenAll(requests.Select(one => node.Http.SendJsonAsync(one.Method, one.Path, one.Body)));
+        output.WriteLine($"Through {node.Name}: {string.Join(' ', responses.Select(response => response.Status))}");
+
+        // These statuses mean that a node failed, or that a peer refused a frame and the response was lost.
+        Assert.DoesNotContain(responses, response => response.Status is 500 or 504);
+        await StatesAgreeAsync();
+    }
+
+    /// <summary>Waits for a condition, but fails at once if a node has stopped.</summary>
+    private Task HoldsAsync(string what, Func<Task<bool>> condition) => _cluster.HoldsAsync(what, () =>
+    {
+        Assert.All(Nodes, node => Assert.True(node.IsRunning, node.Output));
+        return condition();
+    });
+
+    private Task AllReadyAsync() =>
+        HoldsAsync("every node is ready", async () => !(await Task.WhenAll(Nodes.Select(node => node.Http.IsReadyAsync()))).Contains(false));
+
+    private async Task StartAsync(params string[] builds)
+    {
+        Assert.SkipUnless(File.Exists(Old), "OLD_RAFTSTORE names no older build. scripts/integration.sh Upgrade makes one.");
+        foreach ((TestNode node, string build) in Nodes.Zip(builds))
+        {
+            node.DllPath = build;
+            node.Start();
+        }
+
+        await AllReadyAsync();
+    }
+
+    /// <summary>Restarts every node with a build. While the versions are mixed, each of them leads. The last node is restarted as the leader.</summary>
+    private async Task RollAsync(string build)
+    {
+        foreach (TestNode node in Nodes)
+        {
+            await RestartAsync(node, build);
+            await WritesContinueAsync();
+            await LeadAsync(node == Nodes[1] ? Nodes[2] : node);
+            await WritesContinueAsync();
+        }
+    }
+
+    private async Task RestartAsync(TestNode node, string build)
+    {
+        Assert.Equal(0, await node.StopAsync());
+        node.DllPath = build;
+        node.Start();
+        await AllReadyAsync();
+    }
+
+    private Task LeadAsync(TestNode node) => HoldsAsync($"{node.Name} leads",
+        async () => (await node.Http.SendJsonAsync(HttpMethod.Post, "/v1/cluster/transfer", $$"""{"to":"{{node.Name}}"}""")).Status == 200);
+
+    private async Task WritesContinueAsync()
+    {
+        long target = await TestCluster.StatusNumberAsync(await _cluster.LeaderAsync(), "revision") + 200;
+        await HoldsAsync("every node applies more writes",
+            async () => (await Task.WhenAll(Nodes.Select(node => TestCluster.StatusNumberAsync(node, "revision")))).Min() >= target);
+    }
+
+    /// <summary>Writes more than a log segment and the log's cache hold (64 MiB each), and then until every node has taken a snapshot.</summary>
+    private async Task DropOldestLogAsync()
+    {
+        for (int i = 0; i < 70; i++)
+        {
+            await FillAsync();
+        }
+
+        long index = await TestCluster.StatusNumberAsync(Nodes[0], "appliedIndex");
+        await HoldsAsync("every node has a newer snapshot", async () =>
+        {
+            await FillAsync();
+            return (await Task.WhenAll(Nodes.Select(node => TestCluster.StatusNumberAsync(node, "snapshotIndex")))).Min() > index;
+        });
+
+        // Compacting keeps the snapshots small.
+        async Task FillAsync()
+        {
+            long revision = (await _cluster.PutAsync(Nodes[0], "filler", new string('f', 1_000_000))).Revision;
+            await Nodes[0].Http.SendJsonAsync(HttpMethod.Post, "/v1/compact", $$"""{"revision":{{revision}}}""");
+        }
+    }
+
+    private async Task<TestNode> JoinThroughSnapshotAsync(string name, string build, TestNode leader)
+    {
+        await LeadAsync(leader);
+        TestNode node = await _cluster.JoinAsync(name, dllPath: build);
+        Assert.Matches(new Regex("^raftstore_snapshots_installed_total.* [1-9]", RegexOptions.Multiline),
+            (await node.Http.SendJsonAsync(HttpMethod.Get, "/metrics", json: null)).Body);
+        return node;
+    }
+
+    /// <summary>Waits until every node has the same state hash at the same entry.</summary>
+    private Task StatesAgreeAsync() => HoldsAsync("all nodes have the same state", async () =>
+    {
+        long index = await TestCluster.StatusNumberAsync(Nodes[0], "appliedIndex");
+        JsonElement?[] statuses = await Task.WhenAll(Nodes.Select(node => node.Http.JsonAsync($"/v1/status?at={index}")));
+        return statuses.Select(status => status?.GetProperty("stateHash").GetRawText()).Distinct().ToArray() is [not null];
+    });
+
+    /// <summary>Waits until a node exits with an error, and returns its last line.</summary>
+    private async Task<string> RefusalAsync(TestNode node)
+    {
+        int code = await node.Process.ExitCodeAsync();
+        string line = node.Process.Output.TrimEnd().Split('\n')[^1];
+        output.WriteLine($"The older build exits with {code}: {line}");
+        Assert.NotEqual(0, code);
+        return line;
+    }
+}
