@@ -55,9 +55,9 @@ public sealed partial record ArchiveFile(ClusterId Cluster, long Revision, DateT
     internal static ArchiveFile? Parse(ClusterId cluster, string name, long bytes)
     {
         GroupCollection parts = Pattern.Match(name).Groups;
+        string? keyId = parts[4].Success ? parts[4].Value : null;
         return DateTime.TryParseExact(parts[2].Value, TimeFormat, CultureInfo.InvariantCulture, DateTimeStyles.AdjustToUniversal, out DateTime time)
-            ? new ArchiveFile(cluster, Number(1), DateTime.SpecifyKind(time, DateTimeKind.Utc), parts[3].Success ? Number(3) : null,
-                parts[4].Success ? parts[4].Value : null) with { Bytes = bytes }
+            ? new ArchiveFile(cluster, Number(1), DateTime.SpecifyKind(time, DateTimeKind.Utc), parts[3].Success ? Number(3) : null, keyId) { Bytes = bytes }
             : null;
 
         long Number(int group) => long.Parse(parts[group].ValueSpan, CultureInfo.InvariantCulture);

@@ -237,13 +237,33 @@ public sealed class BackupArchive : IDisposable
     {
         try
         {
-            _failed.ForEach(file => _target.Delete(file.Path));
+            // Another node may already have continued from an intact list of changes, so deleting that list would leave a gap.
+            _failed.FindAll(file => !IsIntactChanges(file)).ForEach(file => _target.Delete(file.Path));
             _failed.Clear();
         }
         catch (Exception failure) when (failure is BackupException or IOException or UnauthorizedAccessException)
         {
             // The caller reports why the write failed. The next listing tries again.
             _failed.RemoveRange(0, Math.Max(0, _failed.Count - MaxFailedFiles));
+        }
+    }
+
+    private bool IsIntactChanges(ArchiveFile file)
+    {
+        if (file.After is null
+            || !_target.List(ArchiveFile.FolderOf(file.Cluster, isFull: false), ArchiveFile.FirstNameOf(file.Revision)).Any(found => found.Name == file.Name))
+        {
+            return false;
+        }
+
+        try
+        {
+            Verify(file, _ => { });
+            return true;
+        }
+        catch (BackupException damage) when (damage.Error == BackupError.Unreadable)
+        {
+            return false;
         }
     }
 

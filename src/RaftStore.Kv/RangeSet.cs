@@ -41,7 +41,7 @@ internal sealed class RangeSet
         return part.End is not { } end || (range.End is { } last && last.Span.SequenceCompareTo(end.Span) <= 0);
     }
 
-    /// <summary>The last part that does not start after the key.</summary>
+    /// <summary>The last range that starts at or before the key.</summary>
     private KeyRange? Find(ReadOnlySpan<byte> key)
     {
         int low = 0;

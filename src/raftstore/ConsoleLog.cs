@@ -85,6 +85,9 @@ internal static partial class ConsoleLog
     [LoggerMessage(1020, LogLevel.Information, "Sending traces to {Collector} with the protocol {Protocol}")]
     public static partial void Tracing(ILogger logger, string collector, string protocol);
 
+    [LoggerMessage(1022, LogLevel.Warning, "Tracing is off: {Error}")]
+    public static partial void TracingIgnored(ILogger logger, string error);
+
     [LoggerMessage(1021, LogLevel.Warning,
         "Spans were dropped, because {Collector} did not accept them with the protocol {Protocol}. Check that the collector runs, and its URL and protocol")]
     public static partial void ExportFailed(ILogger logger, string collector, string protocol);

@@ -19,9 +19,21 @@ internal static class OtlpTracing
     /// <summary>Starts tracing, if it is configured. Disposing of the result sends the remaining spans, and waits 5 seconds at most.</summary>
     /// <param name="environment">Reads an environment variable.</param>
     /// <returns>Null if tracing is off.</returns>
-    /// <exception cref="SettingsException">The endpoint or the protocol is invalid.</exception>
-    public static IDisposable? Start(ServerSettings settings, Func<string, string?> environment, ILoggerFactory loggers) =>
-        FindCollector(settings, environment) is { } collector ? StartSdk(settings.Name, collector, environment, loggers.CreateLogger("RaftStore.Host")) : null;
+    /// <exception cref="SettingsException"><c>--otlp-endpoint</c> was given, and the endpoint or the protocol is invalid.</exception>
+    public static IDisposable? Start(ServerSettings settings, Func<string, string?> environment, ILoggerFactory loggers)
+    {
+        ILogger log = loggers.CreateLogger("RaftStore.Host");
+        try
+        {
+            return FindCollector(settings, environment) is { } collector ? StartSdk(settings.Name, collector, environment, log) : null;
+        }
+        catch (SettingsException invalid) when (settings.OtlpEndpoint is null)
+        {
+            // A platform may set these variables for all its programs, so they must not stop a node.
+            ConsoleLog.TracingIgnored(log, invalid.Message);
+            return null;
+        }
+    }
 
     /// <summary>Finds the collector. The flag overrides the variables for traces, which override the variables for all signals.</summary>
     /// <returns>Null if tracing is off.</returns>
@@ -29,7 +41,7 @@ internal static class OtlpTracing
     internal static Collector? FindCollector(ServerSettings settings, Func<string, string?> environment)
     {
         (string Source, string Text)? given = settings.OtlpEndpoint is { } flag ? (settings.Flags.SourceOf("otlp-endpoint"), flag)
-            : environment("OTEL_TRACES_EXPORTER") == "none" ? null : Variable("ENDPOINT", environment);
+            : environment("OTEL_TRACES_EXPORTER") == "none" || environment("OTEL_SDK_DISABLED") == "true" ? null : Variable("ENDPOINT", environment);
         if (given is not var (source, text))
         {
             return null;

@@ -220,6 +220,23 @@ public sealed class MembershipTests
         Assert.Equal("kept", (await cluster.GetAsync(lost, "k")).Value);
     }
 
+    [Fact]
+    public async Task Rejoin_PermanentLearner_IsNotPromoted()
+    {
+        using TestCluster cluster = await TestCluster.StartAsync(1);
+        TestNode member = cluster.Nodes[0];
+        using TestNode lost = new(cluster, "n2") { Joins = member.ClientAddress };
+        string learner = $$"""{"name":"n2","peer":"{{lost.PeerAddress}}","instance":"0000000000000007","promote":false}""";
+        await cluster.HoldsAsync("n2 is a learner",
+            async () => (await member.Http.SendJsonAsync(HttpMethod.Post, "/v1/cluster/members?force=true", learner)).Status is 200 or 201);
+
+        using ServerProcess empty = ServerProcess.Start([.. lost.Arguments, "--rejoin"]);
+
+        await Eventually.HoldsAsync("n2 is a permanent learner with a new id", async () => await member.Http.JsonAsync("/v1/cluster") is { } status
+            && status.GetProperty("members").EnumerateArray().Last() is var last && last.GetProperty("id").GetString() == "3"
+            && last.TryGetProperty("autoPromote", out var promotes) && !promotes.GetBoolean(), () => empty.Output);
+    }
+
     // --rejoin does not help, because the member has another peer address.
     [Theory]
     [InlineData]

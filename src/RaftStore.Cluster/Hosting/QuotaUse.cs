@@ -23,7 +23,7 @@ internal readonly record struct QuotaUse(long UsedBytes, long LimitBytes, bool I
     {
         QuotaUse cluster = new(view.LiveBytes, view.Limits.EffectiveQuotaBytes, view.Limits.IsReadOnly);
 
-        // As in etcd, the node's own quota counts history too.
+        // As in etcd, history counts towards the node's quota.
         return ownBytes > 0 && ownBytes - view.UsedBytes < cluster.LimitBytes - cluster.UsedBytes ? new(view.UsedBytes, ownBytes, cluster.IsReadOnly) : cluster;
     }
 }

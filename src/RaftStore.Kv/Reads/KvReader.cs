@@ -161,7 +161,7 @@ public sealed class KvReader : IDisposable
         }
     }
 
-    /// <summary>Writes the whole state with its history, without checking permissions. The order depends only on the state.</summary>
+    /// <summary>Writes the whole state with its history, without checking permissions. Equal states give the same order.</summary>
     /// <param name="progress">Called from time to time with the bytes written so far, so that the caller can limit the rate.</param>
     /// <exception cref="KvInvariantException">The state in memory does not match its hash; the written bytes are useless.</exception>
     public void WriteSnapshot(IBufferWriter<byte> target, Action<long>? progress = null)

@@ -63,10 +63,10 @@ public sealed class Replica
     /// <inheritdoc cref="KvStore.MemoryParts"/>
     public (long UsedBytes, long ReclaimableBytes) StoreMemory => _loop.Store?.MemoryParts ?? default;
 
-    /// <summary>Writes, sends, receives and loads snapshots. It must run off the event loop.</summary>
+    /// <summary>Writes, sends, receives and loads snapshots. It must not run on the event loop.</summary>
     public SnapshotWorker SnapshotWorker { get; }
 
-    /// <summary>Reads old log entries for lagging followers. It must run off the event loop.</summary>
+    /// <summary>Reads old log entries for lagging followers. It must not run on the event loop.</summary>
     public LogFetchWorker LogFetchWorker { get; }
 
     /// <summary>The counters since the start.</summary>

@@ -240,7 +240,9 @@ internal sealed class BackupScheduler
 
     private bool AreChangesDue()
     {
-        if (!_writer.CanArchive || _host.StartedReplica.View is not { } view)
+        // While encryption is being turned on, an unencrypted file after an encrypted backup would make every later restore fail.
+        bool lacksKey = _archive.KeyId is null && _writer.Backups is [.., { KeyId: not null }];
+        if (!_writer.CanArchive || lacksKey || _host.StartedReplica.View is not { } view)
         {
             return false;
         }

@@ -75,10 +75,12 @@ internal sealed class MemberService(NodeHost host, Permissions permissions, Serv
     {
         // The check proves that the new directory, not the old one, is running at the member's address.
         Func<ValueTask<Problem?>> check = () => _reachability.CheckNewAsync(added);
-        if (Members.Learners.FirstOrDefault(learner => learner.Instance != 0 && IsLost(learner)) is { } lost
-            && await ChangeAsync(call, new RemoveMember(lost.Id, Force: false), check) is { Problem: not null } failed)
+        if (Members.Learners.FirstOrDefault(learner => learner.Instance != 0 && IsLost(learner)) is { } lost)
         {
-            return failed;
+            // A permanent learner must not become a voter, and a pending replacement must continue.
+            MemberOutcome removed = await ChangeAsync(call, new RemoveMember(lost.Id, Force: false), check);
+            return removed.Problem is not null ? removed
+                : await ChangeAsync(call, new AddLearner(added.Name, added.Peer, added.Client ?? "", lost.AutoPromote, lost.Replaces, added.Instance), check);
         }
 
         Configuration members = Members;

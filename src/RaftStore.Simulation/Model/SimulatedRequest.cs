@@ -30,7 +30,7 @@ internal enum RequestKind
 
 /// <summary>A client's request.</summary>
 /// <param name="Kind">What kind of request it is.</param>
-/// <param name="Key">The key; null for all keys or none.</param>
+/// <param name="Key">The key; null if the request covers all keys or has no key.</param>
 /// <param name="Value">The value of a put; null otherwise.</param>
 /// <param name="Command">The proposed command; null for a read.</param>
 /// <param name="Revision">The minimum revision of the response, or the revision to read or compact; 0 otherwise.</param>

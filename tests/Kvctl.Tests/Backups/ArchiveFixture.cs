@@ -41,13 +41,14 @@ internal sealed class ArchiveFixture(string target, string? keyFile = null, ulon
         return file;
     }
 
-    public ArchiveFile Changes(long after)
+    /// <param name="afterWriting">Called while the file is read back.</param>
+    public ArchiveFile Changes(long after, Action? afterWriting = null)
     {
         using KvReader reader = Open();
         ArchiveFile file = new(Cluster, reader.View.Revision, Now, after, Archive.KeyId);
         Archive.Write(file, Metadata(reader.View),
             content => _ = ChangeWriter.Write(reader, after, ArchiveFile.ToUnixMs(Now), (_, timeMs) => ArchiveFile.ToUnixMs(Start) + timeMs, content).Sum(),
-            _ => { });
+            _ => afterWriting?.Invoke());
         return file;
     }
 

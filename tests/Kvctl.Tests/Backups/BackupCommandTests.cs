@@ -163,6 +163,18 @@ public sealed class BackupCommandTests : IDisposable
     }
 
     [Fact]
+    public void Write_TargetFailsWhileChangesAreReadBack_KeepsTheIntactFile()
+    {
+        using ArchiveFixture source = new(Target);
+        long after = source.Backup().Revision;
+        source.Put(3);
+
+        Assert.Throws<BackupException>(() => source.Changes(after, () => throw new BackupException(BackupError.Unavailable, "the target is gone")));
+
+        Assert.Equal(after + 3, Assert.Single(source.Archive.List(source.Cluster).Ranges()).LastRevision);
+    }
+
+    [Fact]
     public void Prune_KeepsTheNewestVerifiedBackupsAndTouchesNothingElse()
     {
         using ArchiveFixture source = new(Target), other = new(Target, cluster: 0xcd);

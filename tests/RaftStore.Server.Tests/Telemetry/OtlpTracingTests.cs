@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Logging.Abstractions;
 using RaftStore.Cluster.Settings;
 using RaftStore.Daemon;
 
@@ -8,6 +9,7 @@ public sealed class OtlpTracingTests
     [Theory]
     [InlineData(null, "", null)]
     [InlineData(null, "OTEL_EXPORTER_OTLP_ENDPOINT=http://c:4317 OTEL_TRACES_EXPORTER=none", null)]
+    [InlineData(null, "OTEL_EXPORTER_OTLP_ENDPOINT=http://c:4317 OTEL_SDK_DISABLED=true", null)]
     [InlineData("http://c:4317", "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT=http://other:1", "grpc http://c:4317/")]
     [InlineData("https://c/otlp/", "", "http/protobuf https://c/otlp/v1/traces")]
     [InlineData("http://c:9", "OTEL_EXPORTER_OTLP_PROTOCOL=grpc", "grpc http://c:9/")]
@@ -21,6 +23,10 @@ public sealed class OtlpTracingTests
     [InlineData("http://c", "OTEL_EXPORTER_OTLP_PROTOCOL=http/json", "OTEL_EXPORTER_OTLP_PROTOCOL 'http/json' must be grpc or http/protobuf")]
     public void FindCollector_InvalidValue_IsRefusedWithItsSource(string flag, string variables, string expected)
         => Assert.StartsWith(expected, Assert.Throws<SettingsException>(() => Find(flag, variables)).Message, StringComparison.Ordinal);
+
+    [Fact]
+    public void Start_InvalidEndpointInTheEnvironment_LeavesTracingOff() => Assert.Null(OtlpTracing.Start(
+        new ServerSettings(new FlagSet()), name => name == "OTEL_EXPORTER_OTLP_ENDPOINT" ? "c:4317" : null, NullLoggerFactory.Instance));
 
     [Fact]
     public void EmbeddedServer_WithAnEndpoint_IsRefused()
