@@ -135,7 +135,7 @@ public sealed class ClusterApiTests(OneNode node)
 
         Assert.Equal(PrometheusExporter.MediaType, answer.Content.Headers.ContentType?.ToString());
         Assert.All(text.Split('\n', StringSplitOptions.RemoveEmptyEntries),
-            line => Assert.Matches(@"^(# (HELP|TYPE) [a-z_]+ .+|[a-z_]+(\{[a-z]+=""[^""]*""(,[a-z]+=""[^""]*"")*\})? (\+Inf|[0-9.E+-]+))$", line));
+            line => Assert.Matches(@"^(# (HELP|TYPE) [a-z_]+ .+|[a-z_]+(\{[a-z_]+=""[^""]*""(,[a-z_]+=""[^""]*"")*\})? (\+Inf|[0-9.E+-]+))$", line));
         Assert.Contains("raftstore_raft_role{group=\"0\",role=\"leader\"} 1\n", text, StringComparison.Ordinal);
         Assert.Matches("raftstore_http_requests_total\\{route=\"key\",method=\"PUT\",status=\"200\"\\} [1-9]", text);
         Assert.Matches("raftstore_http_requests_total\\{route=\"key\",method=\"GET\",status=\"404\"\\} [1-9]", text);
