@@ -3,6 +3,7 @@ using RaftStore.Cluster.Limits;
 using RaftStore.Kv;
 using RaftStore.Node;
 using RaftStore.Node.Runtime;
+using RaftStore.Node.Threads;
 
 namespace RaftStore.Cluster.Hosting;
 
@@ -21,8 +22,7 @@ internal sealed class MemoryMonitor : IDisposable
     private readonly MemoryBudget _budget;
     private readonly IProcessTuning? _tuning;
     private readonly ILogger _log;
-    private readonly Lock _gate = new();
-    private readonly Timer _timer;
+    private readonly PeriodicThread _thread;
     private bool _isLow;
     private long _nextCollectionMs;
 
@@ -35,11 +35,11 @@ internal sealed class MemoryMonitor : IDisposable
     public MemoryMonitor(Replica replica, MemoryBudget budget, IProcessTuning? tuning, ILogger log)
     {
         (_replica, _budget, _tuning, _log) = (replica, budget, tuning, log);
-        _timer = new Timer(_ => Check(), state: null, IntervalMs, IntervalMs);
+        _thread = new PeriodicThread("raftstore-memory", IntervalMs, Check);
     }
 
     /// <inheritdoc/>
-    public void Dispose() => _timer.Dispose();
+    public void Dispose() => _thread.Dispose();
 
     /// <summary>Whether memory is low. Two thresholds keep the result from flapping.</summary>
     /// <param name="limits">The cluster's settings; null while the node has no state.</param>
@@ -52,26 +52,14 @@ internal sealed class MemoryMonitor : IDisposable
 
     private void Check()
     {
-        if (!_gate.TryEnter())
+        long storeBytes = _replica.StoreMemoryBytes;
+        CollectIfDue(storeBytes);
+        _liveHeapBytes = Math.Min(_liveHeapBytes, GC.GetTotalMemory(forceFullCollection: false));
+        if (IsLow(_budget, _replica.View?.Limits, storeBytes, _liveHeapBytes, _isLow) != _isLow)
         {
-            return;
-        }
-
-        try
-        {
-            long storeBytes = _replica.StoreMemoryBytes;
-            CollectIfDue(storeBytes);
-            _liveHeapBytes = Math.Min(_liveHeapBytes, GC.GetTotalMemory(forceFullCollection: false));
-            if (IsLow(_budget, _replica.View?.Limits, storeBytes, _liveHeapBytes, _isLow) != _isLow)
-            {
-                _isLow = !_isLow;
-                _replica.ReportMemory(_isLow);
-                Log(storeBytes + _liveHeapBytes);
-            }
-        }
-        finally
-        {
-            _gate.Exit();
+            _isLow = !_isLow;
+            _replica.ReportMemory(_isLow);
+            Log(storeBytes + _liveHeapBytes);
         }
     }
 

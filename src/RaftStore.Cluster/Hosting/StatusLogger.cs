@@ -2,6 +2,7 @@ using RaftStore.Cluster.Settings;
 using RaftStore.Kv;
 using RaftStore.Node;
 using RaftStore.Node.Runtime;
+using RaftStore.Node.Threads;
 
 namespace RaftStore.Cluster.Hosting;
 
@@ -17,8 +18,7 @@ internal sealed class StatusLogger : IDisposable
     private readonly string _directory;
     private readonly ILogger _log;
     private readonly Action<string> _onRemoved;
-    private readonly Lock _gate = new();
-    private readonly Timer _timer;
+    private readonly PeriodicThread _thread;
     private readonly LeaderChangeFilter _leaderChanges;
     private readonly QuotaAlarm _quota;
     private NodeStatus _seen;
@@ -50,35 +50,32 @@ internal sealed class StatusLogger : IDisposable
             onRemoved("according to its snapshot");
         }
 
-        _timer = new Timer(_ => Check(), state: null, IntervalMs, IntervalMs);
+        _thread = new PeriodicThread("raftstore-status", IntervalMs, Check);
     }
 
     /// <summary>The elections and membership changes among the logged changes.</summary>
     public Timeline Timeline { get; } = new();
 
     /// <inheritdoc/>
-    public void Dispose() => _timer.Dispose();
+    public void Dispose() => _thread.Dispose();
 
     private void Check()
     {
-        lock (_gate)
+        NodeStatus before = _seen;
+        _seen = _replica.Status;
+        if (!ReferenceEquals(before, _seen))
         {
-            NodeStatus before = _seen;
-            _seen = _replica.Status;
-            if (!ReferenceEquals(before, _seen))
-            {
-                NoteChanges(before, _seen);
-            }
+            NoteChanges(before, _seen);
+        }
 
-            NoteLeader(_seen);
-            if (_replica.View is { } view)
+        NoteLeader(_seen);
+        if (_replica.View is { } view)
+        {
+            _quota.Check(view);
+            if (view.Rules > _rules)
             {
-                _quota.Check(view);
-                if (view.Rules > _rules)
-                {
-                    _rules = view.Rules;
-                    NodeLog.RulesRaised(_log, (int)view.Rules, _seen.Term, view.AppliedIndex);
-                }
+                _rules = view.Rules;
+                NodeLog.RulesRaised(_log, (int)view.Rules, _seen.Term, view.AppliedIndex);
             }
         }
     }

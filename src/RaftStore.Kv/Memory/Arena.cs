@@ -116,9 +116,9 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
         {
             Segment? full = segment;
             head = segment = AddSegment(segmentBytes);
-            if (full is not null && !TryRelease(full))
+            if (full is not null)
             {
-                segment.Memory.PreferHugePages();
+                TryRelease(full);
             }
         }
 

@@ -12,7 +12,7 @@ internal sealed unsafe partial class NativeSegment : IDisposable
 {
     private const int ReadWrite = 0x1 | 0x2;
     private const int PrivateAnonymous = 0x02 | 0x20;
-    private const int HugePages = 14;
+    private const int NoHugePages = 15;
     private const int CacheLineBytes = 64;
 
     private byte* _start;
@@ -31,6 +31,9 @@ internal sealed unsafe partial class NativeSegment : IDisposable
 
         _start = (byte*)start;
         Length = length;
+
+        // The first write to a transparent huge page clears 2 MiB, which took up to 5 ms in a virtual machine. All nodes would stall on the same entry.
+        _ = OperatingSystem.IsLinux() ? Advise(_start, (nuint)length, NoHugePages) : 0;
     }
 
     ~NativeSegment() => Free();
@@ -46,9 +49,6 @@ internal sealed unsafe partial class NativeSegment : IDisposable
 
     /// <summary>Prefetches the first bytes of an object. If the garbage collector moves the object meanwhile, the hint is merely useless.</summary>
     internal static void Prefetch(object target, int bytes) => Prefetch((byte*)Unsafe.As<object, nint>(ref target), bytes);
-
-    /// <summary>Asks Linux for transparent huge pages. They save page faults and TLB misses, and make the whole block resident at once.</summary>
-    internal void PreferHugePages() => _ = OperatingSystem.IsLinux() ? Advise(_start, (nuint)Length, HugePages) : 0;
 
     /// <inheritdoc/>
     public void Dispose()

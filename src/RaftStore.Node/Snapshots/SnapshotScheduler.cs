@@ -45,6 +45,7 @@ internal sealed class SnapshotScheduler : LoopComponent
     private (long Bytes, long UntilMs) _incoming;
     private long _latestBytes;
     private long _notBeforeMs = long.MinValue;
+    private long? _dueSinceMs;
     private bool _isLatestDamaged;
 
     public SnapshotScheduler(
@@ -71,9 +72,16 @@ internal sealed class SnapshotScheduler : LoopComponent
 
     /// <summary>True if a snapshot is due: the log is long or slow to replay, the newest snapshot or the log is damaged, or the disk is nearly full. On a full
     /// disk, taking a snapshot after deletions frees the space of the log and the old snapshot.</summary>
-    public bool IsDue => (_isLatestDamaged || _retention.DamagedBeforeIndex > LatestIndex || !_log.HasSpace || _log.IsDueForTightDisk
-            || _log.LengthBytes > Math.Max(_context.Options.SnapshotLogBytes, _latestBytes) || IsSlowToReplay)
+    public bool IsDue => (IsUrgent || IsLogLong(1) || IsSlowToReplay)
         && _saving is null && _applier.Last.Index > LatestIndex && (_context.NowMs >= _notBeforeMs || HasShrunk);
+
+    /// <summary>True if a snapshot that is due must not wait for the other members' snapshots.</summary>
+    private bool IsUrgent => _isLatestDamaged || _retention.DamagedBeforeIndex > LatestIndex || !_log.HasSpace || _log.IsDueForTightDisk || IsLogLong(2);
+
+    /// <summary>The delay before a routine snapshot. All members have the same log, so their snapshots become due at the same moment. The voters take turns in
+    /// the order of their ids, so that the others still form a fast quorum.</summary>
+    private long StaggerMs => Math.Max(0, _context.Core.AppliedConfiguration.AllVoterIds.IndexOf(_context.Self))
+        * ((_applier.Store?.SnapshotBytes ?? 0) * 1000 / _context.Options.SnapshotBytesPerSecond);
 
     private bool IsSlowToReplay => _applier.Store is { } store
         && store.Steps - _savedSteps > Math.Max(_context.Options.SnapshotSteps, store.VersionCount / 2) * (_context.NowMs < _burstEndMs ? BurstFactor : 1);
@@ -122,7 +130,8 @@ internal sealed class SnapshotScheduler : LoopComponent
     /// <summary>Takes a snapshot if one is due. A corrupt state is never saved, because its snapshot would replace the correct log.</summary>
     public override void EndIteration()
     {
-        if (_context.Divergence is null && IsDue && KnowsMembers)
+        _dueSinceMs = _context.Divergence is null && IsDue && KnowsMembers ? _dueSinceMs ?? _context.NowMs : null;
+        if (_dueSinceMs is { } sinceMs && (IsUrgent || _context.NowMs - sinceMs >= StaggerMs))
         {
             Save();
         }
@@ -164,6 +173,8 @@ internal sealed class SnapshotScheduler : LoopComponent
             _isLatestDamaged = false;
         }
     }
+
+    private bool IsLogLong(int factor) => _log.LengthBytes / factor > Math.Max(_context.Options.SnapshotLogBytes, _latestBytes);
 
     private void Handle(SnapshotSaved saved)
     {

@@ -17,7 +17,7 @@ internal sealed class IdleCores : IDisposable
     private readonly InlinePolicy _policy;
     private readonly Func<int> _requests;
     private readonly IProcessTuning? _tuning;
-    private readonly Timer _timer;
+    private readonly PeriodicThread _thread;
     private long _sampledAt = Stopwatch.GetTimestamp();
     private double _idleSeconds = IdleSeconds();
     private double _ownSeconds = OwnSeconds();
@@ -26,17 +26,17 @@ internal sealed class IdleCores : IDisposable
     private int _samples;
 
     /// <param name="policy">Receives the number of idle cores once a second.</param>
-    /// <param name="requests">Returns the number of pending requests; called on the thread pool.</param>
+    /// <param name="requests">Returns the number of pending requests; called on the sampling thread.</param>
     public IdleCores(InlinePolicy policy, Func<int> requests, IProcessTuning? tuning)
     {
         _policy = policy;
         _requests = requests;
         _tuning = tuning;
-        _timer = new Timer(_ => Sample(), state: null, IntervalMs, Timeout.Infinite);
+        _thread = new PeriodicThread("raftstore-load", IntervalMs, Sample);
     }
 
     /// <inheritdoc/>
-    public void Dispose() => _timer.Dispose();
+    public void Dispose() => _thread.Dispose();
 
     /// <summary>Reads the total idle time of all cores since the machine started, from the first line of <c>/proc/stat</c>: user, nice, system, idle,
     /// iowait.</summary>
@@ -84,7 +84,5 @@ internal sealed class IdleCores : IDisposable
             _policy.Update((long)(_elapsedSeconds * 1_000_000), _idleCoreSeconds / _elapsedSeconds);
             (_samples, _idleCoreSeconds, _elapsedSeconds) = (0, 0, 0);
         }
-
-        _timer.Change(IntervalMs, Timeout.Infinite);
     }
 }

@@ -10,12 +10,15 @@ internal sealed class SegmentWriter
     /// <summary>Maximum buffer size. Up to this size, one write costs the same as several small writes. The buffer fits four full-size batches.</summary>
     private const int MaxBufferBytes = 1 << 20;
 
-    private const int MinBufferBytes = 4 << 10;
+    /// <summary>The size of a page in the kernel's file cache.</summary>
+    private const int PageBytes = 4 << 10;
 
     private readonly int _maxBufferBytes;
     private byte[] _buffer = [];
     private IFile? _file;
+    private long _fileBytes;
     private long _bufferStart;
+    private long _paddedBytes;
     private int _count;
 
     /// <param name="segmentBytes">The size of a segment; the buffer never grows beyond this size.</param>
@@ -35,7 +38,9 @@ internal sealed class SegmentWriter
     {
         _file?.Dispose();
         _file = file;
+        _fileBytes = file.LengthBytes;
         _bufferStart = endBytes;
+        _paddedBytes = 0;
         EndBytes = endBytes;
         _count = 0;
     }
@@ -48,9 +53,9 @@ internal sealed class SegmentWriter
             Flush();
         }
 
-        if (_count + count > _buffer.Length)
+        if (_count + count + PageBytes > _buffer.Length)
         {
-            Array.Resize(ref _buffer, Math.Min(_maxBufferBytes, Math.Max(MinBufferBytes, (int)BitOperations.RoundUpToPowerOf2((uint)(_count + count)))));
+            Array.Resize(ref _buffer, PageBytes + Math.Min(_maxBufferBytes, (int)BitOperations.RoundUpToPowerOf2((uint)(_count + count))));
         }
 
         Span<byte> space = _buffer.AsSpan(_count, count);
@@ -101,10 +106,16 @@ internal sealed class SegmentWriter
         _file = null;
     }
 
+    /// <summary>Writes the buffer. The first write to a page fills the rest of that page with zeros. Otherwise the kernel would have to read an uncached page
+    /// from the disk first, and the commit would wait for that read.</summary>
     private void Flush()
     {
-        _file!.Write(_bufferStart, _buffer.AsSpan(0, _count));
-        _bufferStart += _count;
+        long end = _bufferStart + _count;
+        int padding = _count > 0 && end > _paddedBytes ? (int)Math.Clamp(_fileBytes - end, 0, -end & (PageBytes - 1)) : 0;
+        _buffer.AsSpan(_count, padding).Clear();
+        _file!.Write(_bufferStart, _buffer.AsSpan(0, _count + padding));
+        _paddedBytes = Math.Max(_paddedBytes, end + padding);
+        _bufferStart = end;
         _count = 0;
     }
 }

@@ -22,6 +22,21 @@ public sealed class NodeSnapshotTests
     }
 
     [Fact]
+    public void Snapshot_DueOnAllVoters_IsTakenInTurns()
+    {
+        // At this rate, each snapshot takes more than a second.
+        TestCluster cluster = new(3, options => Small(options) with { SnapshotBytesPerSecond = 128 << 10 }, segmentBytes: 64 << 10);
+        Fill(cluster, cluster.RunUntilLeader(), 40);
+
+        foreach (uint id in (uint[])[1, 2, 3])
+        {
+            cluster.RunUntil(() => cluster[id].Status.SnapshotIndex > 0, $"node {id} takes a snapshot");
+            cluster.Run(100);
+            Assert.All(cluster.Nodes.Where(node => node.Id.Value > id), node => Assert.Equal(0, node.Status.SnapshotIndex));
+        }
+    }
+
+    [Fact]
     public void Snapshot_IsNotTakenAgainBeforeTheLogHasGrownByItsSize()
     {
         TestCluster cluster = new(1, options => Small(options), segmentBytes: 64 << 10);

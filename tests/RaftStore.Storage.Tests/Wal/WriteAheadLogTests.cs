@@ -39,6 +39,23 @@ public sealed class WriteAheadLogTests
     }
 
     [Fact]
+    public void Sync_IntoANewPage_WritesThatPageCompletely()
+    {
+        LogDriver driver = new LogDriver().Start();
+        driver.Write(Term1, batches: LogDriver.Batch(1, 1));
+        string path = WalDirectory.SegmentPath(LogDriver.Directory, 1);
+        byte[] recycled = driver.Disk.Content(path);
+        recycled.AsSpan(4096).Fill(0xEE);
+        driver.Disk.SetContent(path, recycled);
+
+        driver.Write(batches: LogDriver.Batch(2, 1, payloadBytes: 5000));
+
+        byte[] written = driver.Disk.Content(path);
+        Assert.Equal(new byte[2048], written[6144..8192]);
+        Assert.Equal(recycled[8192..], written[8192..]);
+    }
+
+    [Fact]
     public void Restart_AfterConflict_HasNewSuffix()
     {
         LogDriver driver = new LogDriver().Start();

@@ -1,0 +1,29 @@
+namespace RaftStore.Node.Threads;
+
+/// <summary>Runs an action at a fixed interval on a thread of its own.</summary>
+/// <remarks>This costs one wake-up per call. A <see cref="Timer"/> costs several, on the timer thread and in the thread pool, and it is late while the pool is
+/// busy.</remarks>
+public sealed class PeriodicThread : IDisposable
+{
+    private volatile bool _isStopped;
+
+    /// <summary>Starts the thread.</summary>
+    /// <param name="name">The thread's name.</param>
+    /// <param name="intervalMs">The pause before each call, in milliseconds.</param>
+    /// <param name="action">Must not throw.</param>
+    public PeriodicThread(string name, int intervalMs, Action action)
+    {
+        new Thread(Run) { Name = name, IsBackground = true }.UnsafeStart();
+
+        void Run()
+        {
+            for (Thread.Sleep(intervalMs); !_isStopped; Thread.Sleep(intervalMs))
+            {
+                action();
+            }
+        }
+    }
+
+    /// <summary>Ends the thread. A call that has already begun is not awaited.</summary>
+    public void Dispose() => _isStopped = true;
+}
