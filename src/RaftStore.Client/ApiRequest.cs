@@ -28,7 +28,7 @@ internal sealed record ApiRequest
     /// <summary>Whether the request is idempotent.</summary>
     public bool IsRepeatable { get; init; }
 
-    /// <summary>Whether the request may only be retried if it certainly changed nothing.</summary>
+    /// <summary>Whether a retry is unsafe after an attempt with an unknown outcome.</summary>
     public bool MustNotRepeat => IsWrite && !IsRepeatable && IdempotencyKey is null;
 
     /// <summary>How long the node may wait before it begins to respond, in addition to the client's timeout.</summary>

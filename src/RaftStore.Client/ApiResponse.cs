@@ -92,7 +92,7 @@ internal sealed class ApiResponse
     public ApiResponse EnsureSuccess() => Status is 200 or 202 ? this : throw ToException();
 
     /// <summary>Reads the JSON body of a successful response.</summary>
-    /// <exception cref="RaftStoreException">The request failed, or the body is not valid; in that case a write may have happened.</exception>
+    /// <exception cref="RaftStoreException">The request failed, or the body is invalid. After an invalid body, a write's outcome is unknown.</exception>
     public T Read<T>(JsonTypeInfo<T> type)
     {
         EnsureSuccess();

@@ -45,7 +45,7 @@ public sealed class AuthClient
         return WriteAsync(call with { Condition = condition.Header, IsRepeatable = condition != WriteCondition.IfAbsent }, cancellationToken);
     }
 
-    /// <summary>Deletes a user, and ends their logins.</summary>
+    /// <summary>Deletes a user, and revokes the user's login tokens.</summary>
     /// <returns>False if the user does not exist.</returns>
     public Task<bool> DeleteUserAsync(string name, CancellationToken cancellationToken = default) => DeleteAsync("users", name, cancellationToken);
 

@@ -1,7 +1,7 @@
 namespace RaftStore.Client;
 
-/// <summary>Pins this client to one cluster. Requests carry the cluster id, unless they target a specific node. Nodes of other clusters refuse such requests.
-/// If no id is configured, the client first asks every endpoint for its cluster id, because the endpoints may belong to different clusters.</summary>
+/// <summary>Pins this client to one cluster. Requests carry the cluster id, unless they target a specific node. Nodes refuse a mismatched id. If no id is
+/// configured, the client first asks every endpoint for its cluster id, because the endpoints may belong to different clusters.</summary>
 /// <remarks>Thread-safe.</remarks>
 internal sealed class ClusterPin(RaftStoreClientOptions options, HttpTransport transport, EndpointSet endpoints)
 {
@@ -12,7 +12,7 @@ internal sealed class ClusterPin(RaftStoreClientOptions options, HttpTransport t
     private volatile bool _isVerified = options.ClusterId is not null || options.Endpoints.Count == 1;
     private Task<AllowedRequests>? _comparison;
 
-    /// <summary>Which requests may be sent after the endpoints' cluster ids were compared.</summary>
+    /// <summary>The result of comparing the endpoints' cluster ids: which requests may be sent.</summary>
     private enum AllowedRequests
     {
         /// <summary>Any request.</summary>
@@ -146,8 +146,8 @@ internal sealed class ClusterPin(RaftStoreClientOptions options, HttpTransport t
         return allowed;
     }
 
-    /// <summary>Throws if at least half of the endpoints are unresponsive and are not members of the responding cluster. In that case the caller probably means
-    /// another cluster.</summary>
+    /// <summary>Throws if at least half of the endpoints neither respond nor appear in the member list. The responding nodes then probably belong to the wrong
+    /// cluster.</summary>
     private async Task<AllowedRequests> CheckSilentEndpointsAsync(Uri[] silent, Uri[] responding, string id)
     {
         using var limit = new CancellationTokenSource(options.ConnectTimeout);

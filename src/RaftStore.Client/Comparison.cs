@@ -32,7 +32,7 @@ public enum ComparisonOperator
     Greater,
 }
 
-/// <summary>A condition of a <see cref="Transaction"/>. It sees the state before the transaction.</summary>
+/// <summary>A condition of a <see cref="Transaction"/>. It is evaluated against the state before the transaction.</summary>
 public sealed class Comparison
 {
     private static readonly string[] Targets = ["version", "createRevision", "modRevision"];

@@ -8,7 +8,7 @@ internal sealed class FailureLog
     private Attempt _last;
     private Uri? _lastEndpoint;
 
-    /// <summary>Whether a node may have received an attempt whose outcome is unknown.</summary>
+    /// <summary>Whether an earlier attempt may have reached a node and has an unknown outcome.</summary>
     public bool MayHaveBeenReceived { get; private set; }
 
     /// <summary>How many attempts failed.</summary>
@@ -17,7 +17,7 @@ internal sealed class FailureLog
     /// <summary>Whether no node of the cluster accepted a connection in this round.</summary>
     public bool AllUnreachableThisRound { get; private set; } = true;
 
-    /// <summary>The longest Retry-After of a 429 in this round. A 503's Retry-After is ignored, because elections take less than its one-second unit.</summary>
+    /// <summary>The longest Retry-After of a 429 in this round. On a 503 the header is ignored, because elections take less than a second.</summary>
     public TimeSpan? RetryAfterThisRound { get; private set; }
 
     /// <summary>The longest time that a node took to refuse the request; null before the first refusal.</summary>

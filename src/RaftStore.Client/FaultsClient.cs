@@ -48,7 +48,7 @@ public sealed class FaultChange
     /// <summary>The fault applies to messages from these members to this node.</summary>
     public IReadOnlyList<string> From { get; init; } = [];
 
-    /// <summary>Whether to drop the messages that <c>To</c> and <c>From</c> select. If this is false and there is no delay, the fault ends.</summary>
+    /// <summary>Whether to drop the messages that <c>To</c> and <c>From</c> select. To heal the fault, set this to false and specify no delay.</summary>
     public bool Drop { get; init; }
 
     /// <summary>The delay of the messages that <c>To</c> and <c>From</c> select, in milliseconds; at most 60,000.</summary>

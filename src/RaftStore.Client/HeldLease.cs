@@ -47,7 +47,7 @@ public sealed class HeldLease : IAsyncDisposable
         _lost.Dispose();
     }
 
-    /// <summary>Renews three times per TTL. The TTL is measured from the time the renewal was sent, because the cluster cannot receive it earlier.</summary>
+    /// <summary>Renews three times per TTL. To be safe, the TTL is counted from when the renewal was sent, not from the response.</summary>
     private async Task RenewAsync(long renewedAt)
     {
         TimeProvider time = TimeProvider.System;

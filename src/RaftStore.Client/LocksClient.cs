@@ -17,7 +17,7 @@ public sealed class LocksClient
     /// <summary>Acquires a lock, and holds it until the result is disposed of.</summary>
     /// <param name="name">The lock's name.</param>
     /// <param name="wait">How long to wait for it; zero does not wait.</param>
-    /// <param name="ttl">How soon others get the lock if this process dies; null for 10 seconds.</param>
+    /// <param name="ttl">The time after which the lock is released if this process dies; null for 10 seconds.</param>
     /// <param name="owner">The owner's name, which others can read; null for a random name.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>Null if somebody else held the lock until the wait timed out.</returns>
@@ -32,7 +32,7 @@ public sealed class LocksClient
             return null;
         }
 
-        // An earlier attempt may still be pending on another node, and its timeout would release the lock. Acquiring the lock again prevents that.
+        // An earlier attempt may still be pending on another node, and would release the lock when it times out. To prevent this, acquire the lock again.
         long sentAt = TimeProvider.System.GetTimestamp();
         return await TryAcquireAsync(name, TimeSpan.Zero, lifetime, self, cancellationToken) is { } held
             ? new HeldLock(new Fence(name, held.Token), new HeldLease(_leases, new Lease { Id = held.Lease, Ttl = lifetime }, sentAt)) : null;

@@ -46,7 +46,7 @@ public sealed class Operation
     /// <param name="limit">The maximum number of items to return; null for all. The cluster's setting <c>rangeKeysMax</c> still applies.</param>
     public static Operation Get(KeyRange range, int? limit = null) => new(new(Get: range.ApplyTo(new GetOperation(limit))), onlyReads: true);
 
-    /// <summary>Runs a nested transaction. Its comparisons also see the state before the outermost transaction.</summary>
+    /// <summary>Runs a nested transaction. Nested comparisons are evaluated against the state before the outermost transaction.</summary>
     public static Operation Transact(Transaction nested)
     {
         ArgumentNullException.ThrowIfNull(nested);

@@ -16,21 +16,19 @@ public sealed class RaftStoreClientOptions
     /// anonymous, or to authenticate with the certificate in <see cref="Tls"/>.</summary>
     public AuthenticationHeaderValue? Authorization { get; init; }
 
-    /// <summary>The id of the cluster to talk to, as <c>GET /v1/cluster</c> shows it. If null, the client accepts any cluster, provided that all responding
-    /// endpoints belong to it.</summary>
+    /// <summary>The id of the cluster to talk to, as <c>GET /v1/cluster</c> shows it. If null, any cluster is accepted, but all responding endpoints must
+    /// belong to the same cluster.</summary>
     public string? ClusterId { get; init; }
 
-    /// <summary>True if some endpoints may have no node behind them. If false, the client refuses requests while at least half of the endpoints are
-    /// unresponsive non-members of the responding cluster. This guards against using the wrong cluster.</summary>
+    /// <summary>True if some endpoints may have no node behind them. If false, requests fail while at least half of the endpoints neither respond nor appear in
+    /// the member list. This guards against using the wrong cluster.</summary>
     public bool EndpointsAreGuesses { get; init; }
 
-    /// <summary>The default fence for key writes and transactions: they fail unless this lock is still held. A call can specify another fence.</summary>
+    /// <summary>The default fence. Writes and transactions fail unless this lock is still held. A call can specify another fence.</summary>
     public Fence? Fence { get; init; }
 
-    /// <summary>
-    /// How long one call may take, retries and backoff included. The default of 10 s is twice the server's own request
-    /// timeout, so that a server that gives up can still report the outcome.
-    /// </summary>
+    /// <summary> How long one call may take, retries and backoff included. The default of 10 s is twice the server's own request timeout, so that the server
+    /// times out first and can report the outcome. </summary>
     public TimeSpan Timeout { get; init; } = TimeSpan.FromSeconds(10);
 
     /// <summary>How long a read waits for one node before it is also sent to the next node. The first response wins. Writes are never hedged, because they

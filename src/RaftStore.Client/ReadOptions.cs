@@ -27,7 +27,7 @@ public enum ReadConsistency
 }
 
 /// <summary>The response to a read of one key.</summary>
-/// <param name="Item">The key's version; null if the key does not exist.</param>
+/// <param name="Item">The item that was read; null if the key does not exist.</param>
 /// <param name="Revision">The store's revision at the time of the read.</param>
 /// <param name="Node">The name of the responding node, if the response includes it.</param>
 /// <param name="Staleness">The maximum age of a stale response; null for a linearizable read, or if the node cannot tell.</param>

@@ -132,12 +132,12 @@ internal sealed class RequestRunner : IDisposable
         }
     }
 
-    /// <summary>Whether there is time to retry a refused write. A node without a leader holds a write for a while before it refuses. A client timeout during
-    /// the retry would turn a certain "not applied" into an unknown outcome.</summary>
+    /// <summary>Whether there is time to retry a refused write. A node without a leader waits for a while before it refuses a write. If the client timed out
+    /// during that wait, the outcome would change from "not applied" to "unknown".</summary>
     private bool IsTimeFor(TimeSpan? slowestRefusal, TimeSpan left) =>
         slowestRefusal is not { } slowest || left > (slowest * 1.25) + (_options.Timeout / 8);
 
-    /// <summary>Returns the response if it is final. Otherwise returns null, and <paramref name="hinted"/> is the endpoint to try next.</summary>
+    /// <summary>Returns the response if it is final. Otherwise returns null, and sets <paramref name="hinted"/> to the endpoint to try next.</summary>
     /// <exception cref="RaftStoreException">A node may have received a write but did not respond.</exception>
     private static ApiResponse? Evaluate(ApiRequest call, EndpointSet endpoints, int endpoint, Attempt attempt, FailureLog failure, out int hinted)
     {
@@ -147,7 +147,7 @@ internal sealed class RequestRunner : IDisposable
             string? leader = response.Header("RaftStore-Leader");
             endpoints.Learn(endpoint, response.Header("RaftStore-Node"), leader, response.Number("RaftStore-Term"));
             hinted = endpoints.Find(leader);
-            // A node with a full disk returns 507 without looking for earlier attempts. If an earlier attempt may have been applied, the 507 is not final.
+            // A node with a full disk returns 507 without checking for duplicates. So a 507 is not final if an earlier attempt may have been applied.
             if (IsFinal(call, response) && !(response.Status == 507 && failure.MayHaveBeenReceived))
             {
                 response.Attempts = failure.Attempts + 1;

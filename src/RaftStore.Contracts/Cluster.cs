@@ -2,7 +2,7 @@ using System.Text.Json.Serialization;
 
 namespace RaftStore.Contracts;
 
-/// <summary>The response to <c>GET /v1/cluster</c>: the leader's view of the cluster, or the responding node's if there is no leader.</summary>
+/// <summary>The response to <c>GET /v1/cluster</c>: the leader's view of the cluster. Without a leader, the responding node returns its own view.</summary>
 /// <param name="ClusterId">16 hexadecimal digits, chosen at random at bootstrap.</param>
 /// <param name="Leader">The leader's name; null if none is known.</param>
 public sealed record ClusterStatus(
@@ -59,8 +59,8 @@ public sealed record SnapshotTransfer(long HeldBytes, long Bytes);
 /// <param name="Client">The URL for clients, if known.</param>
 /// <param name="Promote">If false, the new member stays a learner after it has caught up; absent means true.</param>
 /// <param name="Instance">Sent only by a node that adds itself: the id of its data directory, as 16 hexadecimal digits.</param>
-/// <param name="Rejoin">Only with <paramref name="Instance"/>. If true, the node replaces a member that has the same name and peer address, but another data
-/// directory.</param>
+/// <param name="Rejoin">Only with <paramref name="Instance"/>. If true, the node replaces the existing member with the same name and peer address, which had a
+/// different data directory.</param>
 public sealed record AddMemberRequest(string Name, string Peer, string? Client = null, bool? Promote = null, string? Instance = null, bool? Rejoin = null);
 
 /// <summary>The body of <c>PATCH /v1/cluster/members/{member}</c>: a new peer address, a new client URL, or both.</summary>
@@ -88,7 +88,7 @@ public sealed record TransferLeadershipRequest(string? To = null);
 /// <summary>Names the leader after a leadership transfer.</summary>
 public sealed record TransferLeadershipResponse([property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? Leader);
 
-/// <summary>The body of <c>POST /v1/cluster/finalize</c>: an empty object. A JSON body is required, because a foreign web page cannot send one.</summary>
+/// <summary>The body of <c>POST /v1/cluster/finalize</c>: an empty object. A JSON body is required to prevent cross-site request forgery.</summary>
 public sealed record FinalizeUpgradeRequest;
 
 /// <summary>The response to <c>POST /v1/cluster/finalize</c>. The two versions are equal if there was nothing to finalize.</summary>

@@ -17,7 +17,7 @@ public sealed record PrefixPage(long Revision, long Keys, IReadOnlyList<PrefixEn
 /// <param name="Revision">The revision that was measured. It may be older than the store's, because results are cached.</param>
 /// <param name="Keys">The number of keys with the requested prefix.</param>
 /// <param name="Bytes">The size of those keys and their values.</param>
-/// <param name="Entries">The 20 largest keys and prefixes, largest first, on the first level that has more than one.</param>
+/// <param name="Entries">The 20 largest keys and prefixes, largest first. Levels with only one entry are skipped.</param>
 public sealed record PrefixSizes(long Revision, long Keys, long Bytes, IReadOnlyList<PrefixEntry> Entries);
 
 /// <summary>The response to <c>GET /v1/traffic</c>: estimates for the requests that one node has served recently.</summary>
@@ -28,7 +28,7 @@ public sealed record TrafficReport(long DurationMs, IReadOnlyList<HotKey> Keys, 
 
 /// <summary>How often a key was accessed.</summary>
 /// <param name="Key">The key, base64 in JSON.</param>
-/// <param name="IsPrefix">True for a range, or for a key of more than 256 bytes. <paramref name="Key"/> is then a prefix that covers it.</param>
+/// <param name="IsPrefix">True for a range, or for a key of more than 256 bytes. In both cases, <paramref name="Key"/> holds only a prefix.</param>
 public sealed record HotKey(byte[] Key, bool IsPrefix, long Reads, long Writes);
 
 /// <summary>How many keys and ranges a client accessed.</summary>
@@ -40,8 +40,8 @@ public sealed record BusyClient(long Reads, long Writes, string? Name = null, st
 public sealed record ClusterEventList(IReadOnlyList<ClusterEvent> Events);
 
 /// <summary>An election or a membership change, as one node saw it.</summary>
-/// <param name="Time">When the node learned of it, by the node's clock.</param>
-/// <param name="AgeMs">How long ago that was. This does not depend on any clock being set correctly.</param>
+/// <param name="Time">When the node observed the event, according to the node's clock.</param>
+/// <param name="AgeMs">The age of the event. It is correct even if the wall clock is wrong.</param>
 /// <param name="Kind"><c>started</c>, <c>leader-elected</c>, <c>leader-lost</c>, <c>leader-regained</c>, <c>stepped-down</c>, <c>member-added</c>,
 /// <c>member-promoted</c> or <c>member-removed</c>.</param>
 /// <param name="MemberId">The id of the member that the event is about.</param>
@@ -50,7 +50,7 @@ public sealed record ClusterEventList(IReadOnlyList<ClusterEvent> Events);
 public sealed record ClusterEvent(DateTimeOffset Time, long AgeMs, string Kind, long Term, string MemberId, string Member, string? Reason = null);
 
 /// <summary>The response to <c>GET /v1/locks</c>: the held locks that the caller may read, ordered by name.</summary>
-/// <param name="More">True if there may be more locks. Ask for a longer prefix.</param>
+/// <param name="More">True if there may be more locks. Use a longer prefix to narrow the list.</param>
 public sealed record LockList(IReadOnlyList<LockQueueInfo> Locks, bool More = false);
 
 /// <summary>A lock with its holder and its waiters.</summary>
@@ -61,7 +61,7 @@ public sealed record LockList(IReadOnlyList<LockQueueInfo> Locks, bool More = fa
 public sealed record LockQueueInfo(string Name, string Api, long Token, LockClaimInfo Holder, long Waiting, IReadOnlyList<LockClaimInfo> Waiters);
 
 /// <summary>The holder of a lock, or a waiter.</summary>
-/// <param name="Owner">The name that the client gave; may be empty. For etcd's clients, the value of their key.</param>
+/// <param name="Owner">The owner name from the request; may be empty. For an etcd client, this is the value of its lock key.</param>
 /// <param name="Lease">The id of the claim's lease, a string in JSON.</param>
 /// <param name="Remaining">The time until the lease expires, as a duration.</param>
 public sealed record LockClaimInfo(

@@ -35,7 +35,7 @@ public sealed record AcquireLockRequest(string Ttl = "10s", string Wait = "30s",
 /// <summary>A lock that is held.</summary>
 /// <param name="Token">The fencing token for <c>RaftStore-Fence</c>. Each holder gets a higher token than the previous holder.</param>
 /// <param name="Lease">The id of the lease that the holder must renew, a string in JSON.</param>
-/// <param name="Owner">Only in reads: the holder's name; empty if it gave none.</param>
+/// <param name="Owner">Only in reads: the holder's name; empty if the holder specified no name.</param>
 /// <param name="Waiting">Only in reads: the number of waiters.</param>
 public sealed record LockInfo(
     string Name,

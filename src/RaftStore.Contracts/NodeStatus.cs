@@ -38,7 +38,7 @@ public sealed record NodeStatus(
     [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] NodeStateHash? StateHash = null,
     string? Detail = null, DateTime? Time = null, ConnectionUse? Connections = null, RaftTimeouts? Timeouts = null)
 {
-    /// <summary>The names of the members from which this node has no connection; absent if there are none.</summary>
+    /// <summary>The names of the members that have no open connection to this node; absent if all are connected.</summary>
     public IReadOnlyList<string>? DisconnectedPeers { get; init; }
 }
 
@@ -62,7 +62,7 @@ public sealed record StartupStatus(string Name, string Phase, string Detail, lon
 /// <param name="ReadOnly">True if the cluster refuses every put.</param>
 public sealed record NodeQuota(long? UsedBytes = null, long? HistoryBytes = null, long LimitBytes = 0, bool Alarm = false, bool ReadOnly = false);
 
-/// <summary>The free space of a node's disk, and how much should be free.</summary>
+/// <summary>The free space on a node's disk, and the free space that the node needs.</summary>
 public sealed record DiskSpace(long FreeBytes, long NeededBytes);
 
 /// <summary>A TLS certificate of a node.</summary>

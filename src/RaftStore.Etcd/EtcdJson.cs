@@ -62,7 +62,7 @@ internal static class EtcdJson
 
     private static JsonTypeInfo<T> TypeOf<T>() => (JsonTypeInfo<T>)Options.GetTypeInfo(typeof(T));
 
-    /// <summary>Copies JSON with the field names of <c>rpc.proto</c>, because the serializer accepts only one name per field. Drops ignored fields.</summary>
+    /// <summary>Copies JSON, renames its fields as in <c>rpc.proto</c>, and drops ignored fields. The serializer accepts only one name per field.</summary>
     private static void Normalize(JsonElement value, JsonTypeInfo type, Utf8JsonWriter target)
     {
         if (value.ValueKind == JsonValueKind.Object && type.Kind == JsonTypeInfoKind.Object)
@@ -128,7 +128,7 @@ internal static class EtcdJson
         }
     }
 
-    /// <summary>Reads base64 in either alphabet, with or without padding.</summary>
+    /// <summary>Reads standard or URL-safe base64, with or without padding.</summary>
     private sealed class BytesConverter : JsonConverter<ReadOnlyMemory<byte>>
     {
         public override ReadOnlyMemory<byte> Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options) =>

@@ -128,7 +128,7 @@ public sealed record CompactionResponse
     [ProtoMember(1)] public ResponseHeader? Header { get; init; }
 }
 
-/// <summary>The next keys of a range. Only the last message has the header, <c>more</c> and the count.</summary>
+/// <summary>One message of a streamed range. Only the last message has the header, <c>more</c> and the count.</summary>
 [ProtoContract]
 public sealed record RangeStreamResponse
 {

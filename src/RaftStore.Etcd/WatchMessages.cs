@@ -30,7 +30,7 @@ public sealed record WatchRequest
     [ProtoMember(3)] public WatchProgressRequest? ProgressRequest { get; init; }
 }
 
-/// <summary>Which changes to leave out.</summary>
+/// <summary>The kinds of events that a watch can filter out.</summary>
 [JsonConverter(typeof(EnumNames<FilterType>))]
 public enum FilterType
 {

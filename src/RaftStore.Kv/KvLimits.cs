@@ -1,12 +1,11 @@
 namespace RaftStore.Kv;
 
-/// <summary>The cluster's settings: everything that affects how an entry is applied but is not in the entry. They are part of the replicated state: every node
-/// has the same ones, snapshots include them, and only an entry (<see cref="Commands.SettingsCommand"/>) may change them. <see cref="KvSetting"/> gives their
-/// names and ranges.</summary>
+/// <summary>The cluster's settings, which affect how entries are applied. The settings are part of the replicated state, so they are the same on every node and
+/// are included in snapshots. Only a <see cref="Commands.SettingsCommand"/> may change them. <see cref="KvSetting"/> gives their names and ranges.</summary>
 public sealed record KvLimits
 {
-    /// <summary>The bytes charged to the quota for each version, in addition to its key and value. About half covers the version's stamp and its slots in the
-    /// index and history. The rest reserves space for a tombstone, so that a full store has enough memory to delete everything.</summary>
+    /// <summary>The bytes charged to the quota for each version, in addition to its key and value. About half of this covers the version's metadata and its
+    /// index and history slots. The rest reserves space for a tombstone, so that a full store has enough memory to delete everything.</summary>
     public const int VersionOverheadBytes = 80;
 
     /// <summary>The bytes charged to the quota for each tombstone.</summary>
@@ -15,7 +14,7 @@ public sealed record KvLimits
     /// <summary>The value of a limit that is not set. Allowed since rules version 3.</summary>
     public const long None = 1L << 60;
 
-    /// <summary>The overhead of a version in history before rules version 3, in bytes. Under those rules, the quota counts no overhead.</summary>
+    /// <summary>The per-version overhead before rules version 3, in bytes. It counts only towards the history limit, not the quota.</summary>
     internal const int VersionOverheadBytesBeforeV3 = 128;
 
     /// <summary>The limits of an empty store, under rules version 1. See <see cref="Upgrade"/>.</summary>
@@ -39,7 +38,7 @@ public sealed record KvLimits
     /// <summary>Maximum number of keys that one range delete or transaction may touch, or <see cref="None"/>.</summary>
     public long MaxRangeKeys { get; init; } = HardLimits.MaxRangeKeys;
 
-    /// <summary>How long a revision stays readable after the next one has replaced it, in milliseconds of cluster time, or <see cref="None"/>.</summary>
+    /// <summary>How long a revision stays readable after it is superseded, in milliseconds of cluster time, or <see cref="None"/>.</summary>
     public long HistoryAgeMs { get; init; } = 10 * 60 * 1000;
 
     /// <summary>The share of the quota that history may take, in percent.</summary>
@@ -69,7 +68,7 @@ public sealed record KvLimits
         && MinHistoryRevisions >= 0
         && MaxClientLeases >= 0;
 
-    /// <summary>Returns the limits after an upgrade from the previous rules version. Limits still at their default get the new version's default.</summary>
+    /// <summary>Returns the limits after an upgrade from the previous rules version. A limit that has the old default gets the new default.</summary>
     internal KvLimits Upgrade(RulesVersion version) => version switch
     {
         RulesVersion.V3 => this with

@@ -20,14 +20,14 @@ public enum KvStatus : byte
     /// <summary>The key or the value is longer than the cluster settings allow; nothing changed.</summary>
     TooLarge = 4,
 
-    /// <summary>The revision to read or to compact is already compacted; nothing changed.</summary>
+    /// <summary>The requested revision is already compacted; nothing changed.</summary>
     AlreadyCompacted = 5,
 
-    /// <summary>The store has not reached the revision to read or to compact yet; nothing changed.</summary>
+    /// <summary>The requested revision is above the store's current revision; nothing changed.</summary>
     FutureRevision = 6,
 
-    /// <summary>For a transaction: a comparison did not hold, so the failure branch was executed. <see cref="KvResult.Deleted"/> is the comparison's zero-based
-    /// index, and <see cref="KvResult.Previous"/> is the item that was compared.</summary>
+    /// <summary>For a transaction: a comparison did not hold, so the failure branch was executed. The <see cref="KvResult.Deleted"/> field holds the
+    /// comparison's zero-based index, and <see cref="KvResult.Previous"/> is the item that was compared.</summary>
     ComparisonFailed = 7,
 
     /// <summary>There is no such lease, or it is another key's single-key lease; nothing changed.</summary>
@@ -39,7 +39,7 @@ public enum KvStatus : byte
     /// <summary>The lease already has <see cref="Tables.KvLease.MaxKeys"/> keys; nothing changed.</summary>
     LeaseFull = 10,
 
-    /// <summary>Another owner holds the lock; nothing changed. <see cref="KvResult.Previous"/> describes the holder: its value is the owner.</summary>
+    /// <summary>Another owner holds the lock; nothing changed. The value of <see cref="KvResult.Previous"/> is the holder's owner name.</summary>
     LockHeld = 11,
 
     /// <summary>The fencing token does not match the lock's holder; nothing changed. <see cref="KvResult.Previous"/> describes the holder, if any.</summary>
@@ -51,7 +51,7 @@ public enum KvStatus : byte
     /// <summary>Too many idempotency keys are remembered; nothing changed.</summary>
     TooManyKeys = 14,
 
-    /// <summary>The idempotency key is settled or its session has ended, so the store cannot tell whether this is a retry; nothing changed.</summary>
+    /// <summary>The idempotency key's result was discarded, or its session has ended. The store cannot detect a retry; nothing changed.</summary>
     SessionExpired = 15,
 
     /// <summary>The put asked to keep the key's value or lease, but the key does not exist; nothing changed.</summary>
@@ -131,8 +131,8 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
     /// <summary>The result of each operation of a command, in order; empty if the command is a single operation.</summary>
     public IReadOnlyList<KvResult> Parts { get => field ?? []; init; }
 
-    /// <summary>Set instead of <see cref="Parts"/> if a range was too large or too old to read while the entry was applied. To get the items, pass this query
-    /// to <see cref="Reads.KvReader.Read(RangeQuery)"/> on any node that has applied the entry.</summary>
+    /// <summary>A read that was too expensive to run while applying the entry: a large range or an old revision. Replaces <see cref="Parts"/>. To get the
+    /// items, pass this query to <see cref="Reads.KvReader.Read(RangeQuery)"/> on any node that has applied the entry.</summary>
     public RangeQuery? Deferred { get => _deferred?.Value; init => _deferred = value is { } query ? new StrongBox<RangeQuery>(query) : null; }
 
     /// <summary>True if this result or one of its parts has a <see cref="Deferred"/>.</summary>

@@ -35,7 +35,7 @@ public readonly record struct RangeQuery(KeyRange Range)
     /// <summary>The revision to read; 0 for the latest.</summary>
     public long Revision { get; init; }
 
-    /// <summary>Null unless this is a <see cref="KvResult.Deferred"/> read. Such a read sees the revision's changes up to this ordinal; -1 for none.</summary>
+    /// <summary>For a <see cref="KvResult.Deferred"/> read: the ordinal of the revision's last visible change, or -1 for none. Otherwise null.</summary>
     internal int? LastOrdinal { get; init; }
 
     /// <summary>Maximum number of items; 0 for all.</summary>

@@ -1,6 +1,6 @@
 namespace RaftStore.Kv;
 
-/// <summary>A union of key ranges. Overlapping and adjacent ranges are merged, so a lookup may span several of the original ranges.</summary>
+/// <summary>A union of key ranges. Overlapping and adjacent ranges are merged, so several ranges together can cover a queried range.</summary>
 internal sealed class RangeSet
 {
     /// <summary>The ranges in order. They neither overlap nor touch.</summary>

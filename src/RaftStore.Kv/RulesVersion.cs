@@ -1,7 +1,7 @@
 namespace RaftStore.Kv;
 
 /// <summary>The version of the rules by which entries are applied. It is part of the replicated state, and only <see cref="Commands.UpgradeRulesCommand"/>
-/// raises it. Every build therefore replays an entry under the same rules as when the entry was first applied.</summary>
+/// raises it. So every build replays an entry under the entry's original rules.</summary>
 /// <remarks>A released version never changes. Any change to an entry's result or to a state's hash needs a new version. <c>COMMANDS.md</c> lists the
 /// differences.</remarks>
 public enum RulesVersion
@@ -15,7 +15,7 @@ public enum RulesVersion
     /// <summary>The quota counts memory, history is dropped to admit puts, ranges are unlimited, and the changes of a revision keep their order.</summary>
     V3 = 3,
 
-    /// <summary>Sizes, transactions and names have etcd's limits, and a new leader keeps a lease's remaining time.</summary>
+    /// <summary>Sizes, transactions and names have etcd's limits, and a leader change preserves each lease's remaining TTL.</summary>
     V4 = 4,
 
     /// <summary>The newest version that this build supports.</summary>

@@ -21,7 +21,7 @@ public enum AdminResult
     /// <summary>There is no such member.</summary>
     NoSuchMember = 5,
 
-    /// <summary>Another member, <see cref="AdminOutcome.Member"/>, has the requested name or peer address.</summary>
+    /// <summary>The requested name or peer address belongs to another member (<see cref="AdminOutcome.Member"/>).</summary>
     NameOrAddressTaken = 6,
 
     /// <summary>Another data directory has claimed the member's id.</summary>

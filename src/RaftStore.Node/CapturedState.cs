@@ -1,9 +1,9 @@
 namespace RaftStore.Node;
 
-/// <summary>The state at one applied entry, captured in constant time. A snapshot can be written from it later, on any thread.</summary>
+/// <summary>The state at one applied entry, captured in constant time. Any thread can later write this state to a snapshot.</summary>
 /// <param name="Reader">Reads the state, and pins the state's versions in memory until this record is disposed.</param>
 /// <param name="Metadata">Describes the state; the snapshot's length is not known yet.</param>
-/// <param name="Dropped">Cancelled when the node drops its state to load another one. Reading fails from then on.</param>
+/// <param name="Dropped">Cancelled when the node drops its state to load a snapshot. Reading fails from then on.</param>
 public sealed record CapturedState(KvReader Reader, SnapshotMetadata Metadata, CancellationToken Dropped) : IDisposable
 {
     /// <summary>The state's revisions and tables.</summary>

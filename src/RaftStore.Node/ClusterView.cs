@@ -1,7 +1,7 @@
 namespace RaftStore.Node;
 
-/// <summary>The cluster as the leader sees it, or as this node does if there is no leader.</summary>
-/// <param name="FromLeader">True if the view comes from the leader. Only then is the other members' progress known.</param>
+/// <summary>The leader's view of the cluster, or this node's own view if there is no leader.</summary>
+/// <param name="FromLeader">True if the view comes from the leader. Only the leader knows the other members' progress.</param>
 public sealed record ClusterView(bool FromLeader, NodeId Leader, long Term, long CommitIndex, IReadOnlyList<ClusterMemberView> Members);
 
 /// <summary>One member of a <see cref="ClusterView"/>; -1 means unknown.</summary>
@@ -16,6 +16,6 @@ public sealed record ClusterMemberView(
 }
 
 /// <summary>Progress of a snapshot that is being sent to a member.</summary>
-/// <param name="HeldBytes">How many bytes, from the start of the file, the member has acknowledged.</param>
+/// <param name="HeldBytes">The file offset up to which the member has acknowledged the snapshot.</param>
 /// <param name="LengthBytes">The file's length.</param>
 public readonly record struct SnapshotTransfer(long HeldBytes, long LengthBytes);

@@ -8,7 +8,7 @@ public interface INodeObserver
     /// <summary>The source of the node's spans; null for none. A request gets spans if its caller's <see cref="Activity.Current"/> is sampled.</summary>
     ActivitySource? Tracing { get; }
 
-    /// <summary>Called after each write to the log, with its duration including the sync.</summary>
+    /// <summary>Called after each write to the log, with the duration of the write and its sync.</summary>
     void LogSynced(TimeSpan duration);
 
     /// <summary>Called on the leader once for each group of writes proposed together, with the time from proposal to commit.</summary>
@@ -20,6 +20,6 @@ public interface INodeObserver
     /// <summary>Called with a member's name and the round-trip time of a status request to it. A leader polls every voter once a second.</summary>
     void PeerResponded(string peer, TimeSpan roundTrip);
 
-    /// <summary>Called with a member's name for each frame that was not sent to it, because its connection was down or its queue was full.</summary>
+    /// <summary>Called with the member's name whenever a frame is dropped because the connection is down or the send queue is full.</summary>
     void PeerSendFailed(string peer);
 }

@@ -28,7 +28,7 @@ public interface IPeerTransport
 
 /// <summary>One frame: an encoded head, followed by sealed batches that are sent without being copied.</summary>
 /// <param name="Head">The start of the frame, with its length and checksum. The checksum covers only the head; each batch has its own checksum.</param>
-/// <param name="Batches">What follows the head; usually empty.</param>
+/// <param name="Batches">The batches after the head; usually empty.</param>
 public readonly record struct PeerFrame(ReadOnlyMemory<byte> Head, System.Collections.Immutable.ImmutableArray<EntryBatch> Batches)
 {
     /// <summary>The length of the whole frame in bytes.</summary>

@@ -4,11 +4,11 @@ namespace RaftStore.Node;
 /// that owns the process passes an implementation to <see cref="Runtime.NodeRuntime"/>.</summary>
 public interface IProcessTuning
 {
-    /// <summary>Called on the snapshot thread after the node has dropped its state, and before it loads a snapshot in its place. Few objects are alive
-    /// at this point, so a full collection is quick. It may block.</summary>
+    /// <summary>Called on the snapshot thread after the node has dropped its state, and before it loads a snapshot. Few objects are alive at this point, so a
+    /// full collection is quick. This method may block.</summary>
     void CollectGarbage();
 
-    /// <summary>Called four times a second on the thread pool, one call at a time. It must not throw.</summary>
+    /// <summary>Called four times a second on the thread pool, one call at a time. This method must not throw.</summary>
     /// <param name="idleCores">The average number of idle cores since the last call; 0 if the system does not report it.</param>
     /// <param name="requests">The approximate number of pending requests.</param>
     void OnLoadSampled(double idleCores, int requests);

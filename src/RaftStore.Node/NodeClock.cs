@@ -21,7 +21,7 @@ public sealed class NodeClock
     /// <summary>The time on this clock, in milliseconds. It never goes backwards.</summary>
     public long NowMs => Volatile.Read(ref _segment).At(SystemMs);
 
-    /// <summary>The clock's speed relative to the machine's: 1.2 is a fifth faster. Changing it does not change the current time.</summary>
+    /// <summary>The clock's speed relative to the machine's: 1.2 is 20% faster. Changing the speed does not change the current time.</summary>
     /// <exception cref="ArgumentOutOfRangeException">The value is below <see cref="MinFactor"/> or above <see cref="MaxFactor"/>.</exception>
     public double Factor
     {

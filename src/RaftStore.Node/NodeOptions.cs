@@ -16,27 +16,27 @@ public sealed record NodeOptions
     public RulesVersion MaxRulesVersion { get; init; } = RulesVersion.Latest;
 
     /// <summary>The newest rules version of the build that bootstrapped the cluster; 0 if unknown. As leader, this node raises the cluster to that version
-    /// without an operator.</summary>
+    /// automatically.</summary>
     public RulesVersion BootstrapRulesVersion { get; init; } = RulesVersion.Latest;
 
-    /// <summary>Maximum bytes of proposals and reads that may wait for the event loop. Further ones are refused.</summary>
+    /// <summary>Maximum bytes of proposals and reads that may wait for the event loop. Further requests are refused.</summary>
     public long MaxInputBytes { get; init; } = 32L << 20;
 
-    /// <summary>Maximum number of callers that may wait. Further ones are refused.</summary>
+    /// <summary>Maximum number of callers that may wait. Further requests are refused.</summary>
     public int MaxWaiters { get; init; } = 100_000;
 
-    /// <summary>A snapshot is taken once the log is longer than both this many bytes and the last snapshot.</summary>
+    /// <summary>The log size that triggers a snapshot, in bytes. The log must also be larger than the last snapshot.</summary>
     public long SnapshotLogBytes { get; init; } = 256L << 20;
 
-    /// <summary>A snapshot is also taken once replaying the log would take more <see cref="KvStore.Steps"/> than both this limit and half the number of
-    /// versions. A step takes a few times as long as loading a version, and one short entry may take millions of steps. During a burst of writes the limit is
-    /// four times as high.</summary>
+    /// <summary>The replay cost that triggers a snapshot, in <see cref="KvStore.Steps"/>. The cost must also exceed half the number of versions. A step takes a
+    /// few times as long as loading a version, and one short entry may take millions of steps. During a burst of writes the limit is four times as
+    /// high.</summary>
     public long SnapshotSteps { get; init; } = 400_000;
 
-    /// <summary>The largest quota that this node has memory for, in bytes; 0 if this node does not influence the cluster's quota.</summary>
+    /// <summary>The largest quota that fits in this node's memory, in bytes; 0 if this node does not influence the cluster's quota.</summary>
     public long MemoryQuotaBytes { get; init; }
 
-    /// <summary>The store's memory limit in bytes. Above it, applying waits until dropped versions are reclaimed.</summary>
+    /// <summary>The store's memory limit in bytes. Above this limit, applying waits until dropped versions are reclaimed.</summary>
     public long MaxStoreBytes { get; init; } = long.MaxValue;
 
     /// <summary>The size of a snapshot chunk on the wire, in bytes. The leader allocates a buffer for every chunk. Keep chunks small enough to avoid the large
@@ -47,7 +47,8 @@ public sealed record NodeOptions
     public long SnapshotBytesPerSecond { get; init; } = 64L << 20;
 
     /// <summary>On a full disk, puts are refused once the log has fewer free bytes than this. The reserve is for deletions, compactions and settings. A
-    /// follower also uses it for entries in flight when its disk fills up. It holds tens of thousands of deletions or a full window of puts.</summary>
+    /// follower whose disk fills up also uses the reserve for in-flight entries. The default fits tens of thousands of deletions or a full window of
+    /// puts.</summary>
     public long LogReserveBytes { get; init; } = 16L << 20;
 
     /// <summary>Receives the node's measurements and spans; null to measure nothing.</summary>

@@ -39,8 +39,8 @@ public sealed record NodeStatus
     /// <summary>True once an applied entry has permanently removed this node from the cluster.</summary>
     public bool IsRemoved => AppliedConfiguration.WasRemoved(Id);
 
-    /// <summary>A time on the node's clock, in milliseconds; -1 if unknown. The state includes everything committed before this time, which bounds the
-    /// staleness of local reads.</summary>
+    /// <summary>The time up to which the state includes all commits, in milliseconds on the node's clock; -1 if unknown. This time bounds the staleness of
+    /// local reads.</summary>
     public required long FreshAsOfMs { get; init; }
 
     /// <summary>How long the last 1,024 log writes took, including their syncs.</summary>
@@ -52,29 +52,29 @@ public sealed record NodeStatus
     /// <summary>The last snapshot from another node that was damaged and dropped; null if there was none.</summary>
     public RefusedSnapshot? RefusedSnapshot { get; init; }
 
-    /// <summary>The last snapshot that was found damaged on this node's disk and is being replaced; null if there was none.</summary>
+    /// <summary>The last damaged snapshot found on this node's disk; null if there was none. A new snapshot replaces the damaged file.</summary>
     public DamagedSnapshot? DamagedSnapshot { get; init; }
 
     /// <summary>The last damage found in this node's log on disk; null if there was none. A snapshot replaces the damaged part.</summary>
     public DamagedLog? DamagedLog { get; init; }
 
-    /// <summary>The snapshot that is being loaded; null if this node has a state.</summary>
+    /// <summary>The snapshot that is being loaded; null if no load is in progress.</summary>
     public SnapshotLoad? Loading { get; init; }
 
     /// <summary>The progress of this node's repair.</summary>
     public RepairStatus Repair { get; init; }
 
     /// <summary>Bytes of the log not applied yet. Above <see cref="RaftOptions.MaxUnappliedBytes"/>, new proposals are refused. This value is refreshed only
-    /// when another field changes, which happens at least once per heartbeat while there is a leader.</summary>
+    /// when another field changes. With a leader, that happens at least once per heartbeat.</summary>
     public required long UnappliedBytes { get; init; }
 
-    /// <summary>Bytes of the log in memory, applied or not. It is updated like <see cref="UnappliedBytes"/>.</summary>
+    /// <summary>Bytes of the log in memory, applied or not. This value is refreshed together with <see cref="UnappliedBytes"/>.</summary>
     public long LogMemoryBytes { get; init; }
 
     /// <summary>Why this node last stopped leading; meaningless while it leads.</summary>
     public StepDownReason StepDownReason { get; init; }
 
-    /// <summary>False while the disk is full: there is no space for more of the log, or for a snapshot.</summary>
+    /// <summary>False while the disk is full: the log cannot grow, or a snapshot would not fit.</summary>
     public required bool HasLogSpace { get; init; }
 
     /// <summary>How much disk space is missing for a snapshot; null if there is enough.</summary>
@@ -84,13 +84,13 @@ public sealed record NodeStatus
     public required bool HasMemory { get; init; }
 }
 
-/// <summary>A snapshot from another node that arrived damaged and is requested again.</summary>
+/// <summary>A damaged snapshot received from another node. This node requests the snapshot again.</summary>
 /// <param name="Sender">The leader that sent it.</param>
 /// <param name="LastIncluded">The last entry in the snapshot.</param>
 /// <param name="Reason">What is wrong with the snapshot.</param>
 public sealed record RefusedSnapshot(NodeId Sender, EntryId LastIncluded, string Reason);
 
-/// <summary>A damaged snapshot on this node's disk, detected while sending it. It is not sent again, and a new snapshot replaces it.</summary>
+/// <summary>A damaged snapshot on this node's disk, detected while sending it. The node stops sending the file and writes a new snapshot.</summary>
 /// <param name="LastIncluded">The last entry in the snapshot.</param>
 /// <param name="Reason">The file, and what is wrong with it.</param>
 public sealed record DamagedSnapshot(EntryId LastIncluded, string Reason);
@@ -112,7 +112,7 @@ public readonly record struct SyncLatency(long P50Microseconds, long P99Microsec
 /// <summary>Why a node's state is known to differ from the other members' states.</summary>
 /// <param name="Index">The applied index at which the hashes were compared.</param>
 /// <param name="OwnHash">The hash of this node's state.</param>
-/// <param name="OtherHash">The hash that a majority agrees on or, without a majority, the hash of one other member.</param>
+/// <param name="OtherHash">The majority's hash. Without a majority, this is the hash of one other member.</param>
 /// <param name="HasMajority">False if no majority agreed. In that case it is unknown which state is correct.</param>
 public sealed record DivergenceReport(long Index, string OwnHash, string OtherHash, bool HasMajority);
 

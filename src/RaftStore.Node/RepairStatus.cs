@@ -20,7 +20,7 @@ public enum RepairStage
 }
 
 /// <summary>The progress of a repair.</summary>
-/// <param name="Index">The last index of the snapshot that is being received or was received last; 0 if no snapshot has arrived yet.</param>
+/// <param name="Index">The last index of the most recent incoming snapshot; 0 if no snapshot has arrived yet.</param>
 /// <param name="ReceivedBytes">Bytes of the snapshot received so far.</param>
 /// <param name="LengthBytes">The snapshot's length in bytes; 0 if unknown.</param>
 public readonly record struct RepairStatus(RepairStage Stage, long Index, long ReceivedBytes, long LengthBytes);

@@ -43,10 +43,10 @@ public enum RefusalReason
     /// <summary>The deadline passed.</summary>
     TimedOut,
 
-    /// <summary>The command exceeds the quota of the node that received it. The server checks this before the replica sees the command.</summary>
+    /// <summary>The command exceeds the quota of the node that received it. The server checks the quota before the replica sees the command.</summary>
     NodeQuota,
 
-    /// <summary>The command needs a newer rules version, which some members may not support. The server checks this before proposing.</summary>
+    /// <summary>The command needs a newer rules version, which some members may not support. The server checks the version before proposing.</summary>
     OldRules,
 }
 

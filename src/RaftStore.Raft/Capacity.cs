@@ -1,8 +1,7 @@
 namespace RaftStore.Raft;
 
 /// <summary>Whether a node has log space and memory left. Followers report it in every heartbeat response.</summary>
-/// <param name="InLog">True if the node's log has space for any entry. If false, the log accepts only a few more entries, and only those that free
-/// space.</param>
+/// <param name="InLog">True if the node's log has space for any entry. If false, the log accepts only a few more entries, which must free space.</param>
 /// <param name="InMemory">True if the node's process has memory for a growing state.</param>
 public readonly record struct Capacity(bool InLog, bool InMemory)
 {

@@ -30,7 +30,7 @@ public readonly record struct NodeId(uint Value) : IComparable<NodeId>
     public static bool operator >=(NodeId left, NodeId right) => left.Value >= right.Value;
 }
 
-/// <summary>The id of a cluster, chosen at random during bootstrap. Data and messages with another cluster's id are refused.</summary>
+/// <summary>The id of a cluster, chosen at random during bootstrap. Data and messages with another cluster's id are rejected.</summary>
 public readonly record struct ClusterId(ulong Value)
 {
     /// <summary>No cluster: the node is not bootstrapped yet.</summary>
@@ -73,8 +73,8 @@ public readonly record struct EntryId(long Index, long Term)
 /// <param name="VotedFor">The candidate that got this node's vote in <paramref name="Term"/>, or <see cref="NodeId.None"/>.</param>
 public readonly record struct HardState(long Term, NodeId VotedFor);
 
-/// <summary>Identifies one <see cref="State.PersistRequest"/>. Finished writes are reported by token, not by log index. Otherwise, an entry that was replaced
-/// during the write would count as durable.</summary>
+/// <summary>Identifies one <see cref="State.PersistRequest"/>. Finished writes are reported by token, not by log index. If an entry were replaced during the
+/// write, an index would wrongly mark the new entry as durable.</summary>
 public readonly record struct PersistToken(long Value);
 
 /// <summary>Identifies one request for a read index. The caller chooses the id and never reuses it, not even for a retry.</summary>

@@ -4,8 +4,8 @@ using RaftStore.Storage.Files;
 namespace RaftStore.Server;
 
 /// <summary>The options of an embedded <see cref="RaftStoreServer"/>. The defaults give a one-node cluster on free loopback ports.</summary>
-/// <remarks>The server validates the options like the flags of <c>raftstore</c>, so an error may name the flag that an option stands for. The server reads
-/// neither the flags' <c>RAFTSTORE_</c> environment variables nor <c>appsettings.json</c>.</remarks>
+/// <remarks>Options are validated like the flags of <c>raftstore</c>, so an error message may name the corresponding flag. The server does not read
+/// <c>RAFTSTORE_</c> environment variables or <c>appsettings.json</c>.</remarks>
 public sealed class RaftStoreServerOptions
 {
     /// <summary>The node's data directory, created if it is missing (<c>--data</c>). One server at a time can use it.</summary>

@@ -15,8 +15,7 @@ public static class SpeedBenchmark
 
     private const int Machines = 3;
 
-    /// <summary>The number of warm-up runs, which use other seeds. They trigger nearly all JIT compilation, which takes a second and should not be
-    /// measured.</summary>
+    /// <summary>The number of warm-up runs, which use other seeds. The warm-up keeps about a second of JIT compilation out of the measurement.</summary>
     private const ulong WarmUpSeeds = 20;
 
     /// <summary>Runs <paramref name="count"/> seeds one by one, starting with <paramref name="first"/>, and prints the result.</summary>

@@ -21,15 +21,14 @@ public enum BootstrapPhase
 /// <param name="Node">This node's id in the cluster.</param>
 /// <param name="Name">This node's name.</param>
 /// <param name="State">Whether bootstrap is complete.</param>
-/// <param name="InitialMembers">The initial configuration, active until a snapshot or an entry replaces it. For a node that joined later, this is the
-/// membership at the time it joined, including the node itself.</param>
+/// <param name="InitialMembers">The initial configuration, active until a snapshot or an entry replaces it. For a node that joined later, these are the members
+/// right after the node was added.</param>
 public sealed record NodeIdentity(ClusterId Cluster, NodeId Node, string Name, BootstrapPhase State, Configuration InitialMembers)
 {
-    /// <summary>The instance id that this directory sent when its node joined the cluster; 0 for an initial member.</summary>
+    /// <summary>The instance id that this node sent in its join request; 0 for an initial member.</summary>
     public ulong Instance { get; init; }
 
-    /// <summary>The newest rules version of the build with which this node bootstrapped the cluster; 0 if it joined, was restored, or predates this
-    /// field.</summary>
+    /// <summary>The newest rules version that this node supported at bootstrap; 0 if the node joined later, was restored, or predates this field.</summary>
     public int BootstrapRulesVersion { get; init; }
 }
 
@@ -97,7 +96,7 @@ public sealed class DataDirectory : IDisposable
     /// <summary>The path for building a complete replacement of this data directory. Its contents are ignored until <see cref="CommitReplacement"/>.</summary>
     public string ReplacementPath => DurableFiles.Combine(Path, DirectoryReplacement.TemporaryName);
 
-    /// <summary>The path where the old contents are archived when the given cluster's data replaces them.</summary>
+    /// <summary>The directory that receives the old contents during a replacement. Its name contains the new cluster's id.</summary>
     public string ArchivePath(ClusterId replacement) => DirectoryReplacement.ArchivePath(Path, replacement);
 
     /// <summary>Removes whatever an earlier, unfinished attempt left under <see cref="ReplacementPath"/>.</summary>
@@ -115,7 +114,7 @@ public sealed class DataDirectory : IDisposable
     }
 
     /// <summary>Makes an identity durable.</summary>
-    /// <remarks>The log is created before the node is saved as formed. So a formed node without a log has lost its log, and could vote twice in one
+    /// <remarks>The log is created before bootstrap is marked complete. If the log is missing later, it was lost, and the node could vote twice in a
     /// term.</remarks>
     /// <exception cref="StorageIoException">It is not known whether the old identity or the new one is durable.</exception>
     public void WriteIdentity(NodeIdentity identity)
@@ -159,7 +158,7 @@ public sealed class DataDirectory : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _lock.Dispose();
 
-    /// <summary>Returns the path or parent path that should be a directory but is a file. Null if there is none.</summary>
+    /// <summary>Finds a component of the path that is a file instead of a directory. Null if there is none.</summary>
     private static string? FindBlockingFile(IFileSystem files, string path)
     {
         for (string? rest = path.TrimEnd('/'); rest is { Length: > 0 }; rest = System.IO.Path.GetDirectoryName(rest))

@@ -57,7 +57,7 @@ internal static class DirectoryReplacement
         }
     }
 
-    /// <summary>The directory that archives the old data when the data of cluster <paramref name="replacement"/> replaces it.</summary>
+    /// <summary>The archive directory for the old data. <paramref name="replacement"/> is the id of the new cluster.</summary>
     internal static string ArchivePath(string path, ClusterId replacement) => DurableFiles.Combine(path, ArchivePrefix + replacement);
 
     // The quarantine marker describes the old state, so it is archived first. The marker may already be gone if this replacement is being resumed.
@@ -80,7 +80,7 @@ internal static class DirectoryReplacement
             return;
         }
 
-        // The replacement has not been moved in yet, so any file or directory with this name is the old version.
+        // The new version is not in place yet, so any file or directory with this name is the old version.
         string current = DurableFiles.Combine(path, name);
         if (Exists(files, current))
         {

@@ -8,11 +8,11 @@ namespace RaftStore.Storage;
 /// <param name="Index">The applied index at which the hashes were compared; 0 if the marker is unreadable.</param>
 /// <param name="OwnHash">The hash of the node's own state.</param>
 /// <param name="OtherHash">The hash of the other members' state.</param>
-/// <param name="HasMajority">True if a majority agreed on the other hash.</param>
+/// <param name="HasMajority">True if a majority of the members had the same hash, which differed from this node's.</param>
 public sealed record QuarantineInfo(long Index, string OwnHash, string OtherHash, bool HasMajority);
 
-/// <summary>The file that marks this node's state as corrupt. Only its existence matters. The content is informational, so even a damaged file counts as a
-/// marker. Not thread-safe.</summary>
+/// <summary>The file that marks this node's state as corrupt. Only the file's existence matters. The content is informational, so even a damaged file counts as
+/// a marker. Not thread-safe.</summary>
 public sealed class QuarantineMarker
 {
     /// <summary>The file's name in the data directory.</summary>

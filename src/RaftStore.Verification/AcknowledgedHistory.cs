@@ -1,7 +1,7 @@
 namespace RaftStore.Verification;
 
-/// <summary>Records the responses that clients received, and checks two rules: no acknowledged write is lost, and no read is older than a response that
-/// preceded it. Every response includes the store's revision, so the order can be checked without a search. Thread-safe.</summary>
+/// <summary>Records the responses that clients received, and checks two rules: no acknowledged write is lost, and no read returns older data than an earlier
+/// response. Every response includes the store's revision, so the order can be checked without a search. Thread-safe.</summary>
 /// <remarks>This check finds fewer violations than a search for a linearization would, but it has no false positives.</remarks>
 public sealed class AcknowledgedHistory
 {

@@ -18,10 +18,10 @@ public enum Verdict
 /// <summary>The result of a check. Immutable.</summary>
 /// <param name="Verdict">The outcome.</param>
 /// <param name="Violations">The operations that no order explains; empty unless the verdict is <see cref="Verdict.NotLinearizable"/>.</param>
-/// <param name="KeysGivenUp">Keys whose search exceeded its limits; nothing is known about them.</param>
+/// <param name="KeysGivenUp">Keys whose search exceeded its limits; these keys have no verdict.</param>
 /// <param name="Operations">The number of operations checked.</param>
 /// <param name="Keys">The number of keys involved.</param>
-/// <param name="Pruned">The number of writes with an unknown outcome that were skipped because no response depends on them.</param>
+/// <param name="Pruned">The number of skipped writes. A write with an unknown outcome is skipped if no response depends on it.</param>
 /// <param name="Steps">Steps of the search, over all keys.</param>
 /// <param name="Elapsed">How long the check took.</param>
 public sealed record CheckResult(
@@ -39,7 +39,7 @@ public sealed record CheckResult(
 /// <param name="Title">What is wrong, in one sentence.</param>
 /// <param name="Piece">The operations that contradict each other, ordered by the time they were sent.</param>
 /// <param name="Sentences">One sentence per operation, and then the reason why no order explains them.</param>
-/// <param name="IsShortest">True if every operation in <c>Piece</c> is needed for the proof. False if shrinking timed out.</param>
+/// <param name="IsShortest">True if every listed operation is needed for the proof. False if shrinking timed out.</param>
 public sealed record Violation(string Key, string Title, IReadOnlyList<Operation> Piece, IReadOnlyList<string> Sentences, bool IsShortest)
 {
     /// <summary>The whole text, one sentence per line.</summary>

@@ -7,16 +7,16 @@ namespace RaftStore.Verification;
 
 /// <summary>Shrinks a failing history of one key as far as possible, so that people can see what is wrong.</summary>
 /// <remarks> A removed operation is treated as having an unknown outcome. A read then proves nothing, and a write may have taken effect at any time after it
-/// was sent, or never. Any order that explained the whole history would also explain the rest. So if no order explains the remaining operations (the piece),
-/// none explains the history. Shrinking has three steps. It finds the earliest end at which the history fails, and then the latest start. Finally, it removes
-/// groups of operations, halving the group size down to one. </remarks>
+/// was sent, or never. Any order that explained the whole history would also explain the remaining operations. So if the remaining operations (the piece) are
+/// not linearizable, neither is the whole history. Shrinking has three steps. The first two find the earliest end time and the latest start time for which the
+/// history still fails. The third removes groups of operations, halving the group size down to one. </remarks>
 internal sealed class Shrinker(string key, CheckOptions options)
 {
     private readonly Stopwatch _clock = Stopwatch.StartNew();
 
     private bool IsTimeUp => _clock.Elapsed > options.ShrinkTimeout;
 
-    /// <summary>Finds the smallest failing part of the history that can be found before the shrink timeout.</summary>
+    /// <summary>Shrinks the history until it is minimal or the shrink timeout expires.</summary>
     /// <param name="events">A history that no order explains.</param>
     public Violation Shrink(IReadOnlyList<KeyEvent> events)
     {
@@ -62,7 +62,7 @@ internal sealed class Shrinker(string key, CheckOptions options)
         return byEnd[low..];
     }
 
-    /// <summary>Drops the revision floors, which order an operation after earlier responses for any key, if the history still fails without them.</summary>
+    /// <summary>Drops the revision floors if the history still fails without them. A floor orders an operation after earlier responses for any key.</summary>
     private KeyEvent[] WithoutFloors(KeyEvent[] kept, KeyEvent[] all)
     {
         KeyEvent[] blank = [.. kept.Select(entry => entry with { Floor = Floor.None })];

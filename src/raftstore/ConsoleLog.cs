@@ -40,14 +40,14 @@ internal static partial class ConsoleLog
             });
         }
 
-        // Logging must never block on a full output queue, because the logging thread may be one that every request depends on.
+        // Logging must never block on a full output queue, because every request may depend on the thread that logs.
         logging.Services.Configure<ConsoleLoggerOptions>(console => console.QueueFullMode = ConsoleLoggerQueueFullMode.DropWrite);
         logging.AddFilter("Microsoft", LogLevel.Warning);
 
         // Suppress the host's stack trace on a failed startup. The last output line gives the cause and the fix; ServerLog keeps the trace for debugging.
         logging.AddFilter("Microsoft.Extensions.Hosting", LogLevel.None);
 
-        // Kestrel's errors concern single connections, and it would log a page of text for every dropped client.
+        // Kestrel's errors concern single connections. Without this filter, every dropped client would log a page of text.
         logging.AddFilter("Microsoft.AspNetCore.Server.Kestrel", LogLevel.Critical);
         logging.AddFilter("Microsoft.AspNetCore.Server.Kestrel.Http2", LogLevel.None);
 

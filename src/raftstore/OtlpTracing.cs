@@ -29,13 +29,13 @@ internal static class OtlpTracing
         }
         catch (SettingsException invalid) when (settings.OtlpEndpoint is null)
         {
-            // A platform may set these variables for all its programs, so they must not stop a node.
+            // A platform may set these variables for all programs, so an invalid value must not stop the node.
             ConsoleLog.TracingIgnored(log, invalid.Message);
             return null;
         }
     }
 
-    /// <summary>Finds the collector. The flag overrides the variables for traces, which override the variables for all signals.</summary>
+    /// <summary>Finds the collector. The order of precedence is the flag, the trace-specific variables, and then the general OTLP variables.</summary>
     /// <returns>Null if tracing is off.</returns>
     /// <exception cref="SettingsException">The endpoint or the protocol is invalid.</exception>
     internal static Collector? FindCollector(ServerSettings settings, Func<string, string?> environment)
@@ -59,7 +59,7 @@ internal static class OtlpTracing
             var (variable, unknown) => throw new SettingsException($"{variable} '{unknown}' must be {Grpc} or {Http}."),
         };
 
-        // As OTLP specifies, only the variable for traces holds a complete URL.
+        // As OTLP specifies, only the trace-specific variable holds a complete URL.
         bool isComplete = protocol == Grpc || source == "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT";
         return new Collector(isComplete ? url : new UriBuilder(url) { Path = url.AbsolutePath.TrimEnd('/') + "/v1/traces" }.Uri, protocol);
     }
@@ -107,7 +107,7 @@ internal static class OtlpTracing
         public string Origin => $"{Url.Scheme}://{Url.Authority}";
     }
 
-    /// <summary>Logs failed exports once a minute. The SDK reports them only to an event source, which the native build does not have.</summary>
+    /// <summary>Logs failed exports once a minute. The SDK reports failures only to an event source, and the native build has no event sources.</summary>
     private sealed class LoggingExporter(OtlpExporterOptions options, Collector collector, ILogger log) : OtlpTraceExporter(options)
     {
         private readonly LogThrottle _throttle = new(intervalMs: 60_000);

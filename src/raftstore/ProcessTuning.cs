@@ -6,8 +6,8 @@ namespace RaftStore.Daemon;
 
 /// <summary>Tunes a process that runs only one node. It forces a garbage collection before a snapshot is loaded, and chooses the threads' scheduling policy on
 /// Linux.</summary>
-/// <remarks>Under SCHED_BATCH a thread that wakes up does not preempt a running one. If all cores are busy, the woken thread then handles several requests at
-/// once, which saves up to half of the CPU time. With a single client, preemption gives lower latency. See ADR 18.</remarks>
+/// <remarks>Under SCHED_BATCH a thread that wakes up does not preempt a running thread. If all cores are busy, the woken thread then handles several requests
+/// at once, which saves up to half of the CPU time. With a single client, preemption gives lower latency. See ADR 18.</remarks>
 internal sealed partial class ProcessTuning : IProcessTuning
 {
     /// <summary>The machine counts as busy if it has fewer idle cores than this.</summary>
@@ -27,7 +27,7 @@ internal sealed partial class ProcessTuning : IProcessTuning
 
     private const string OwnThreads = "/proc/self/task";
 
-    // Keep a policy that the operator has set for the process.
+    // Do not override a scheduling policy that the operator has set.
     private readonly bool _mayChoose = OperatingSystem.IsLinux() && Directory.Exists(OwnThreads) && GetPolicy(0) == OtherPolicy;
 
     private double _requests;

@@ -111,7 +111,8 @@ internal static partial class Program
         }
     }
 
-    /// <summary>Notifies systemd as described in sd_notify(3). Microsoft's systemd package works only if the parent process is named systemd.</summary>
+    /// <summary>Notifies systemd as described in sd_notify(3). Microsoft's systemd package is not used, because it works only if the parent process is named
+    /// systemd.</summary>
     private static void Notify(string state, ILogger log)
     {
         if (Environment.GetEnvironmentVariable("NOTIFY_SOCKET") is not { Length: > 0 } path)

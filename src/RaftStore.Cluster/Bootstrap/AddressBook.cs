@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 
 namespace RaftStore.Cluster.Bootstrap;
 
-/// <summary>The addresses at which DNS found each node, by node name. They are only hints, because every handshake checks the cluster id and both node
+/// <summary>The addresses at which DNS found each node, by node name. The addresses are only hints, because every handshake checks the cluster id and both node
 /// ids.</summary>
 internal sealed class AddressBook
 {

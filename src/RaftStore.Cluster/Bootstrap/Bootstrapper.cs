@@ -9,10 +9,11 @@ using RaftStore.Storage.Files;
 namespace RaftStore.Cluster.Bootstrap;
 
 /// <summary>Gets this node into a cluster: bootstraps a new cluster from a list of nodes, joins a running cluster, or uses DNS to choose between the two.
-/// Afterwards it still responds to initial members, and finds the new addresses of members that have moved.</summary>
+/// Afterwards the bootstrapper still responds to initial members, and finds the new addresses of members that have moved.</summary>
 internal sealed class Bootstrapper : IDisposable
 {
-    /// <summary>The interval and timeout, in milliseconds, of the probes that check whether a running cluster has added this empty initial member.</summary>
+    /// <summary>The probe interval and timeout, in milliseconds. An initial member with an empty disk probes to see whether a running cluster has added
+    /// it.</summary>
     private const int ProbeIntervalMs = 1000;
 
     private readonly ServerSettings _settings;
@@ -154,8 +155,8 @@ internal sealed class Bootstrapper : IDisposable
         ExpectsSender = Volatile.Read(ref _transport)?.Members.Learners.Any(learner => learner.Name == asker || learner.Name == address) == true,
     };
 
-    /// <summary>While the data directory is empty, waits for an operator to add this node to the other initial members' cluster (as after a restore), then
-    /// joins.</summary>
+    /// <summary>Waits until an operator adds this node to the other initial members' cluster, for example after a restore. Then joins that cluster. Runs only
+    /// while the data directory is empty.</summary>
     private async Task WaitToBeAddedAsync()
     {
         while (!Volatile.Read(ref _isStopped) && _directory.Identity is null && !await JoinIfExpectedAsync())
@@ -164,8 +165,8 @@ internal sealed class Bootstrapper : IDisposable
         }
     }
 
-    /// <summary>Joins the formed cluster of the other initial members, if this node was added there as a learner. This lets a node started with
-    /// <c>--cluster</c> rejoin after losing its disk.</summary>
+    /// <summary>Joins the formed cluster of the other initial members, if this node was added there as a learner. In this way, a node that uses
+    /// <c>--cluster</c> can rejoin after losing its disk.</summary>
     /// <returns>True if this node joins.</returns>
     private async Task<bool> JoinIfExpectedAsync()
     {

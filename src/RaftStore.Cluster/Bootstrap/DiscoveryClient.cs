@@ -5,14 +5,15 @@ using RaftStore.Cluster.Transport;
 
 namespace RaftStore.Cluster.Bootstrap;
 
-/// <summary>Repeatedly probes every address of a DNS name, on its own thread. At first it looks for initial members or a cluster to join. Later it looks for
+/// <summary>Repeatedly probes every address of a DNS name, on its own thread. The client first looks for initial members or a cluster to join, and later for
 /// members that have moved.</summary>
 internal sealed class DiscoveryClient : IDisposable
 {
-    /// <summary>Time between two rounds, in milliseconds. Random jitter shortens it by up to half, so that nodes do not probe at the same time.</summary>
+    /// <summary>Time between two rounds, in milliseconds. Random jitter shortens the pause by up to half, so that nodes do not probe at the same
+    /// time.</summary>
     private const int PauseMs = 1000;
 
-    /// <summary>Time between two rounds once this node has a cluster, in milliseconds. It is longer because a member may be down for days.</summary>
+    /// <summary>Time between two rounds once this node has a cluster, in milliseconds. This pause is longer because a member may be down for days.</summary>
     private const int SettledPauseMs = 5000;
 
     /// <summary>Timeout for a response, in milliseconds. All nodes are probed in parallel.</summary>
@@ -66,7 +67,7 @@ internal sealed class DiscoveryClient : IDisposable
         _thread.Start();
     }
 
-    /// <summary>Ends the search, because this node has a cluster. From now on it probes only after <see cref="Want"/>.</summary>
+    /// <summary>Ends the search, because this node has a cluster. From now on the client probes only after <see cref="Want"/>.</summary>
     public void Settle()
     {
         lock (_gate)
@@ -170,7 +171,7 @@ internal sealed class DiscoveryClient : IDisposable
             thread.Start();
         }
 
-        // Connecting and waiting for the response each have their own timeout. Only a hanging DNS lookup can exceed the sum of both.
+        // The connect and the response have separate timeouts. Only a hanging DNS lookup can exceed their sum.
         long deadlineMs = Environment.TickCount64 + (2 * ResponseTimeoutMs);
         foreach (Thread thread in threads)
         {

@@ -101,7 +101,8 @@ internal sealed class JoinClient : IDisposable
                 return Read(text);
             }
 
-            // If the responding node is not ready, ignore its detail text. The text says what that node is waiting for, which may be this node.
+            // If the responding node is not ready, ignore its detail text. The text describes what the responder is waiting for, and the responder may be
+            // waiting for this node.
             ProblemResponse? problem = ReadProblem(text);
             string reason = problem?.Type == ErrorTypes.NotReady ? "it is not in a cluster yet, or has no leader"
                 : problem?.Detail ?? $"it responded with status {(int)response.StatusCode}";

@@ -4,8 +4,8 @@ using RaftStore.Cluster.Settings;
 
 namespace RaftStore.Cluster.Bootstrap;
 
-/// <summary>DNS lists a dual-stack node with an IPv4 and an IPv6 address, but the node may listen on only one. Bootstrapping waits for every listed address. So
-/// each node reports the addresses that it does not listen on, and the other nodes skip them.</summary>
+/// <summary>DNS lists a dual-stack node with an IPv4 and an IPv6 address, but the node may listen on only one of the two. Bootstrapping waits for every listed
+/// address. So each node reports the addresses that it does not listen on, and the other nodes skip these addresses.</summary>
 internal static class UnboundAddresses
 {
     private const int MaxCount = 32;
@@ -17,7 +17,7 @@ internal static class UnboundAddresses
             .Where(address => address.AddressFamily != bound.AddressFamily && !address.IsIPv6LinkLocal).Take(MaxCount).Select(address => $"{address}")]
         : [];
 
-    /// <summary>Filters a round's results: removes the failed probes of addresses that any node has reported as unserved.</summary>
+    /// <summary>Removes failed probes from a round's results if a node has reported the probed address as unbound.</summary>
     public static ProbeResult[] Exclude(ProbeResult[] results, IEnumerable<string> own)
     {
         HashSet<string> unserved = [.. own, .. results.SelectMany(result => result.Node?.UnboundAddresses ?? [])];

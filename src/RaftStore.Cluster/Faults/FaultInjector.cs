@@ -21,7 +21,7 @@ internal sealed class FaultInjector : IDisposable
     private long _framesDelayed;
 
     /// <summary>Starts without faults.</summary>
-    /// <param name="meter">Counts delayed frames that are refused.</param>
+    /// <param name="meter">Counts the frames that are refused after their delay.</param>
     public FaultInjector(NodeClock clock, PeerMeter meter, ILogger log)
     {
         _clock = clock;
@@ -29,7 +29,6 @@ internal sealed class FaultInjector : IDisposable
         _log = log;
     }
 
-    /// <summary>The current faults.</summary>
     public FaultPlan Plan => Volatile.Read(ref _plan);
 
     /// <summary>Frames dropped on purpose since the start.</summary>

@@ -37,7 +37,6 @@ internal sealed record FaultPlan
     /// <summary>The speed of this node's clock, relative to the machine's.</summary>
     public double TickFactor { get; private init; } = 1;
 
-    /// <summary>True if there are no faults.</summary>
     public bool IsNone => To.IsEmpty && From.IsEmpty && LogStallMs == 0 && TickFactor == 1;
 
     /// <summary>Returns this plan with a change applied. Faults that the change does not mention are kept.</summary>

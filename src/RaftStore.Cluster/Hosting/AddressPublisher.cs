@@ -5,8 +5,8 @@ using RaftStore.Node.Runtime;
 
 namespace RaftStore.Cluster.Hosting;
 
-/// <summary>Updates this node's addresses in the configuration if they have changed, so that a node can restart on another machine or port without an operator.
-/// The update runs once per start, so it does not overwrite addresses that an operator sets later.</summary>
+/// <summary>Updates this node's addresses in the configuration if they have changed, so that a node can restart on another machine or port without manual
+/// steps. The update runs once per start, so an operator's later changes are not overwritten.</summary>
 internal sealed class AddressPublisher : IDisposable
 {
     /// <summary>Time between two checks, in milliseconds.</summary>
@@ -54,7 +54,7 @@ internal sealed class AddressPublisher : IDisposable
         bool isClientNew = !string.Equals(entry.ClientAddress, self.ClientAddress, StringComparison.OrdinalIgnoreCase)
             && ClientUrl.TryParse(self.ClientAddress, out ClientUrl client) && client.Endpoint.Port != 0;
 
-        // An initial member's entry has no client address. Peers learn that address from handshakes, so a missing address needs no log entry.
+        // An initial member's entry has no client address. Peers learn the client address from handshakes, so it need not be written to the log.
         bool isWorthIt = isPeerNew || (isClientNew && entry.ClientAddress.Length > 0);
         return isWorthIt ? new UpdateMember(self.Id, isPeerNew ? self.PeerAddress : null, isClientNew ? self.ClientAddress : null, Instance: null) : null;
     }
@@ -95,7 +95,7 @@ internal sealed class AddressPublisher : IDisposable
 
                 AdminOutcome outcome = await _replica.ChangeMembershipAsync(change, _clock.NowMs + AttemptMs);
 
-                // The change was or may have been applied. The next check of the configuration confirms it.
+                // The change may have been applied. The next check of the configuration shows whether it was.
                 bool mayBeDone = outcome.Result is AdminResult.Done or AdminResult.Unchanged or AdminResult.Unknown or AdminResult.TimedOut
                     or AdminResult.NoLeader;
                 if (!mayBeDone && told != outcome.Result)

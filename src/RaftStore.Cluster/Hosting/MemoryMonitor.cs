@@ -31,7 +31,8 @@ internal sealed class MemoryMonitor : IDisposable
     private long _liveHeapBytes;
 
     /// <summary>Starts monitoring.</summary>
-    /// <param name="tuning">Null in an embedded server, which shares its host's heap. The monitor then forces no collection and counts only the store.</param>
+    /// <param name="tuning">Null for an embedded server, because it shares its host's heap. The monitor then forces no collection and counts only the
+    /// store.</param>
     public MemoryMonitor(Replica replica, MemoryBudget budget, IProcessTuning? tuning, ILogger log)
     {
         (_replica, _budget, _tuning, _log) = (replica, budget, tuning, log);

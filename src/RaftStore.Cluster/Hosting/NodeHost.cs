@@ -74,7 +74,7 @@ internal sealed class NodeHost : IAsyncDisposable
         _peerCertificates = settings.PeerTls is { } forPeers
             ? new TlsFiles(forPeers, "nodes", (next, _) => CertificateChecks.ForPeers(next, settings), security) : null;
 
-        // Leave time for several keep-alives, however short the election timeout is.
+        // Leave time for several keep-alives, even with a very short election timeout.
         PeerLimits limits = new() { SilenceTimeoutMs = 3 * settings.MaxElectionTimeoutMs };
         _network = new PeerNetwork(limits with { SilenceTimeoutMs = Math.Max(limits.SilenceTimeoutMs, 4 * limits.KeepAliveMs) },
             new PeerSockets(new PeerMeter(), _peerCertificates) { TrustedNames = settings.TrustedPeers }, loggers.CreateLogger("RaftStore.Peers"));
@@ -98,7 +98,6 @@ internal sealed class NodeHost : IAsyncDisposable
     /// <summary>The bound address for peers, as host:port; empty before the start.</summary>
     public string PeerAddress { get; private set; } = "";
 
-    /// <summary>The node's current lifecycle phase.</summary>
     public NodePhase Phase => Volatile.Read(ref _stopping) is not null ? NodePhase.Stopping : Running is not null ? NodePhase.Running : NodePhase.Forming;
 
     /// <summary>What the node is waiting for before it can start, in one sentence for the status and health endpoints.</summary>
@@ -112,10 +111,10 @@ internal sealed class NodeHost : IAsyncDisposable
     /// <summary>What a node without a cluster is waiting for; null if the node is only loading its own data.</summary>
     public string? WaitsFor => Volatile.Read(ref _bootstrapper)?.Detail is { Length: > 0 } detail ? detail : null;
 
-    /// <summary>Cancelled when the server begins to shut down, while the node still serves its last requests.</summary>
+    /// <summary>Cancelled when the server begins to shut down. The node may still be serving its last requests.</summary>
     public CancellationToken Stopping => _shutdown.Token;
 
-    /// <summary>Cancelled by a fatal error. Every client connection must be aborted then.</summary>
+    /// <summary>Cancelled by a fatal error. All client connections must then be aborted.</summary>
     public CancellationToken Failed => _failed.Token;
 
     /// <summary>The node's clock. All deadlines passed to the node refer to this clock.</summary>
@@ -194,7 +193,7 @@ internal sealed class NodeHost : IAsyncDisposable
     /// <exception cref="IOException">The peer address cannot be bound.</exception>
     public Task StartAsync(CancellationToken cancellation) => Task.Run(Start, cancellation);
 
-    /// <summary>Advertises the bound URL if <c>--listen</c> asked for a free port. Call it before <see cref="StartAsync"/>.</summary>
+    /// <summary>Advertises the bound URL if <c>--listen</c> asked for a free port. Call this method before <see cref="StartAsync"/>.</summary>
     public void UseBoundUrl(string url)
     {
         if (ClientUrl.TryParse(_settings.Advertise, out ClientUrl advertised) && advertised.Endpoint.Port == 0)
@@ -221,13 +220,13 @@ internal sealed class NodeHost : IAsyncDisposable
     /// <inheritdoc cref="PeerTransport.VersionOf"/>
     public string? VersionOf(NodeId member) => Running?.Transport.VersionOf(member);
 
-    /// <summary>Probes a peer address to learn which node is there.</summary>
+    /// <summary>Probes a peer address to learn which node listens on it.</summary>
     /// <param name="peer">host:port.</param>
     /// <param name="timeoutMs">Timeout in milliseconds.</param>
     internal Task<PeerProbe> ProbeAsync(string peer, int timeoutMs) => PeerProbe.AskAsync(Running?.Transport.Self ?? _self, peer, timeoutMs, _network.Sockets);
 
-    /// <summary>If this node is the leader, transfers leadership to another voter. This takes at most the minimum election timeout. If the transfer fails, the
-    /// other voters hold an election. A second call waits for the first call to finish.</summary>
+    /// <summary>If this node is the leader, transfers leadership to another voter. The transfer takes at most the minimum election timeout. If the transfer
+    /// fails, the other voters hold an election. A second call waits for the first call to finish.</summary>
     public Task TransferLeadershipAsync()
     {
         lock (_gate)
@@ -370,12 +369,12 @@ internal sealed class NodeHost : IAsyncDisposable
             _listener?.Dispose();
             Running?.Halt(failure);
 
-            // Log a stack trace only for our own bugs. For a storage error, a stack trace would hide the advice in the message.
+            // Log a stack trace only for bugs. For a storage error, a stack trace would hide the advice in the message.
             NodeLog.Fatal(_log, failure.Message, failure is StorageException ? null : failure);
         }
         catch (Exception secondary) when (secondary is OutOfMemoryException or AggregateException)
         {
-            // _onFatal must run even if the cleanup above fails. Cancel and the loggers wrap their callbacks' exceptions in an AggregateException.
+            // _onFatal must run even if the cleanup above fails. Token cancellation and loggers wrap callback exceptions in an AggregateException.
         }
 
         _onFatal(failure);

@@ -4,11 +4,10 @@ namespace RaftStore.Cluster.Hosting;
 
 /// <summary>How full the store is on this node.</summary>
 /// <param name="UsedBytes">The bytes that count towards the quota, excluding bytes that can be reclaimed.</param>
-/// <param name="LimitBytes">The cluster's quota or the node's own, whichever is closer to being reached.</param>
+/// <param name="LimitBytes">The cluster's quota or the node's quota, whichever has fewer bytes left.</param>
 /// <param name="IsReadOnly">True if the cluster refuses every put.</param>
 internal readonly record struct QuotaUse(long UsedBytes, long LimitBytes, bool IsReadOnly)
 {
-    /// <summary>How much of the quota is used.</summary>
     public double Percent => UsedBytes * 100.0 / LimitBytes;
 
     /// <summary>True if at least 90 % of the quota is used.</summary>

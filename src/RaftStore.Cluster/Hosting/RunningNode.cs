@@ -49,7 +49,7 @@ internal sealed class RunningNode : IDisposable
 
     public Timeline Timeline => _statusLogger.Timeline;
 
-    /// <summary>The connections to its peers.</summary>
+    /// <summary>The connections to the node's peers.</summary>
     public PeerTransport Transport { get; }
 
     /// <summary>Recovers the node from disk and starts its threads.</summary>
@@ -59,7 +59,7 @@ internal sealed class RunningNode : IDisposable
     /// <param name="dependencies">What the node needs from its host.</param>
     /// <param name="progress">Receives the progress of recovery.</param>
     /// <param name="onFatal">Called once if the node fails.</param>
-    /// <param name="onRemoved">Called, possibly repeatedly, when this node learns of its removal. The argument says how it learned.</param>
+    /// <param name="onRemoved">Called, possibly repeatedly, when this node learns of its removal. The argument names the source of the information.</param>
     /// <exception cref="DataDirectoryException">The data directory is corrupt.</exception>
     public static RunningNode Start(
         ServerSettings settings, IFileSystem files, DataDirectory directory, NodeIdentity identity, Func<string, IReadOnlyList<string>> findMoved,
@@ -109,7 +109,7 @@ internal sealed class RunningNode : IDisposable
         }
     }
 
-    /// <summary>Stops the node's threads and closes its connections after a fatal error. Does not block, so any thread may call it.</summary>
+    /// <summary>Stops the node's threads and closes its connections after a fatal error. Does not block, so any thread may call this method.</summary>
     public void Halt(Exception failure)
     {
         _runtime.Fail(failure);

@@ -16,7 +16,6 @@ internal sealed class StartupProgress(ILogger log)
     /// <summary>The progress in one sentence.</summary>
     public string Detail => Volatile.Read(ref _last) is { } last ? $"the node is starting: {Describe(last)}" : "the node is starting";
 
-    /// <summary>True if the startup was abandoned.</summary>
     public bool IsAbandoned => _isAbandoned;
 
     /// <summary>Ends the startup at its next step.</summary>

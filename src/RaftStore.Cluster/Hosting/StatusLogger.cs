@@ -6,8 +6,8 @@ using RaftStore.Node.Threads;
 
 namespace RaftStore.Cluster.Hosting;
 
-/// <summary>Logs changes of the node's status. It polls ten times a second, so that the event loop never waits for a log line. A role held only between two
-/// polls may be missed, but the new term is always logged.</summary>
+/// <summary>Logs changes of the node's status. The logger polls ten times a second, so that the event loop never waits for a log line. A short-lived role may
+/// be missed, but the new term is always logged.</summary>
 internal sealed class StatusLogger : IDisposable
 {
     private const int IntervalMs = 100;
@@ -26,7 +26,7 @@ internal sealed class StatusLogger : IDisposable
 
     /// <summary>Starts polling.</summary>
     /// <param name="nameOf">Returns a peer's name from its connections, or null. A new leader may not be in this node's configuration yet.</param>
-    /// <param name="onRemoved">Called when this node learns of its removal from the cluster; the argument says how it learned.</param>
+    /// <param name="onRemoved">Called when this node learns of its removal from the cluster; the argument names the source of the information.</param>
     public StatusLogger(Replica replica, Func<NodeId, string?> nameOf, ServerSettings settings, ILogger log, Action<string> onRemoved)
     {
         _replica = replica;
@@ -53,7 +53,7 @@ internal sealed class StatusLogger : IDisposable
         _thread = new PeriodicThread("raftstore-status", IntervalMs, Check);
     }
 
-    /// <summary>The elections and membership changes among the logged changes.</summary>
+    /// <summary>The logged elections and membership changes.</summary>
     public Timeline Timeline { get; } = new();
 
     /// <inheritdoc/>

@@ -3,7 +3,7 @@ namespace RaftStore.Cluster.Hosting;
 /// <summary>An election or a membership change, as this node saw it.</summary>
 /// <param name="Kind">One of the names in <c>docs/http-api.md</c>.</param>
 /// <param name="Member">The member that the event is about.</param>
-/// <param name="Name">That member's name.</param>
+/// <param name="Name">The member's name.</param>
 internal sealed record TimelineEvent(string Kind, long Term, NodeId Member, string Name, string? Reason = null)
 {
     public DateTimeOffset Time { get; } = DateTimeOffset.UtcNow;
@@ -26,7 +26,7 @@ internal sealed class Timeline
 
     public void Add(TimelineEvent added) => Volatile.Write(ref _events, [.. _events.TakeLast(MaxEvents - 1), added]);
 
-    /// <summary>Records that this node knows a leader. Within one term, that can only be the leader that it had lost.</summary>
+    /// <summary>Records that this node has found a leader. If the term is unchanged, the event says that the leader was regained.</summary>
     public void LeaderFound(long term, NodeId leader, string name) =>
         Add(_leader = new TimelineEvent(_leader?.Term == term ? "leader-regained" : "leader-elected", term, leader, name));
 

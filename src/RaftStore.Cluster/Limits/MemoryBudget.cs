@@ -11,11 +11,10 @@ internal sealed class MemoryBudget(long totalBytes)
     /// <summary>An upper bound on the size of a command, in bytes.</summary>
     private const long CommandBytes = 20 << 20;
 
-    /// <summary>The default for <c>--max-memory</c>, in bytes: the runtime's heap limit, which defaults to three quarters of a container's memory. Without a
-    /// heap limit or a container, the default is the machine's memory.</summary>
+    /// <summary>The default for <c>--max-memory</c>, in bytes: the runtime's heap limit. In a container, that limit defaults to three quarters of the
+    /// container's memory. Without a heap limit or a container, the default is the machine's memory.</summary>
     public static long DefaultBytes => GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
 
-    /// <summary>The whole budget, in bytes.</summary>
     public long TotalBytes => totalBytes;
 
     /// <summary>The largest store quota that fits into this budget, in bytes.</summary>
@@ -39,8 +38,8 @@ internal sealed class MemoryBudget(long totalBytes)
     /// <summary>Limits the memory of large responses that clients have not read yet.</summary>
     public MemoryLimiter Responses { get; } = new(totalBytes / 16);
 
-    /// <summary>Limits the memory of changes that watches read from history. The stall timeout is long, because a watch keeps its permit during the read and
-    /// while waiting for <see cref="Responses"/>.</summary>
+    /// <summary>Limits the memory of changes that watches read from history. The stall timeout is long, because a watch also holds its permit while waiting for
+    /// <see cref="Responses"/>.</summary>
     public MemoryLimiter Watches { get; } = new(totalBytes / 16, stallTimeoutMs: 20_000);
 
     /// <summary>The memory for new changes that are queued for slow watches, in bytes.</summary>

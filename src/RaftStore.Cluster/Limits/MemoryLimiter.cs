@@ -1,6 +1,6 @@
 namespace RaftStore.Cluster.Limits;
 
-/// <summary>A permit owner that cannot release its permits until its client reads the data.</summary>
+/// <summary>An owner of permits. The permits stay in use until the owner's client reads the data.</summary>
 internal interface IEvictable
 {
     /// <summary>How many bytes have been sent to the owner's client so far.</summary>
@@ -11,11 +11,11 @@ internal interface IEvictable
 }
 
 /// <summary>One share of the <see cref="MemoryBudget"/>. Code that is about to hold memory for a client acquires a permit first. Thread-safe.</summary>
-/// <remarks>An owner, such as a connection, gets another permit only while it holds fewer bytes than remain free (the dynamic threshold of Choudhury and Hahne,
-/// 1998). A permit larger than a quarter of the share does not count against the share, but only one owner at a time may hold such permits. A stalled owner is
+/// <remarks>An owner, such as a connection, gets another permit only if it holds fewer bytes than are still free (the dynamic threshold of Choudhury and Hahne,
+/// 1998). A permit larger than a quarter of the share does not count against the share. Only one owner at a time may hold such permits. A stalled owner is
 /// evicted if other owners are waiting.</remarks>
 /// <param name="capacityBytes">The size of the share.</param>
-/// <param name="stallTimeoutMs">How long an <see cref="IEvictable"/> may take to send <see cref="MinProgressBytes"/> while others wait.</param>
+/// <param name="stallTimeoutMs">How long an <see cref="IEvictable"/> may take to send <see cref="MinProgressBytes"/> while other owners wait.</param>
 internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 3000)
 {
     private const int MinProgressBytes = 64 << 10;
@@ -34,7 +34,7 @@ internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 300
     /// <summary>The size of the share, in bytes.</summary>
     public long CapacityBytes => capacityBytes;
 
-    /// <summary>The largest permit, in bytes. It is always enough for the largest value plus its previous value, in any encoding.</summary>
+    /// <summary>The largest permit, in bytes. Such a permit always fits the largest value plus its previous value, in any encoding.</summary>
     public long MaxPermitBytes => Math.Max(2 * capacityBytes, 68 << 20);
 
     /// <summary>The total size of all granted permits, in bytes.</summary>
@@ -64,7 +64,7 @@ internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 300
         }
     }
 
-    /// <summary>Waits for a permit. Waiters are served in order, but a waiter whose permit does not fit yet is skipped.</summary>
+    /// <summary>Waits for a permit. Waiters are served in order, but a waiter is skipped until its permit fits.</summary>
     /// <returns>Null on timeout, or if the permit can never fit.</returns>
     public async ValueTask<Permit?> AcquireAsync(object owner, long bytes, TimeSpan timeout, CancellationToken cancellationToken)
     {
@@ -146,7 +146,6 @@ internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 300
     /// <summary>Reserved memory. Disposing of the permit releases it.</summary>
     internal sealed class Permit(MemoryLimiter limiter, object owner, long bytes, bool isLarge) : IDisposable
     {
-        /// <summary>The permit's size in bytes.</summary>
         public long Bytes { get; private set; } = bytes;
 
         /// <summary>Shrinks the permit to the given size, and releases the remaining bytes.</summary>

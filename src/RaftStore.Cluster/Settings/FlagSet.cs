@@ -20,8 +20,9 @@ internal sealed record Flag(string Name, string Placeholder, string Description,
     public string Help => $"{Description}{(Range.Length > 0 ? $" Range: {Range}." : "")} Default: {Default}.";
 }
 
-/// <summary>Holds the values that were given for flags. Each typed method declares a flag and returns its value, or its default if none was given.</summary>
-/// <remarks>An invalid value throws a <see cref="SettingsException"/> that names its source and the allowed values. Not thread-safe.</remarks>
+/// <summary>Holds the values that were given for flags. Each typed method declares a flag and returns its value, or the default if no value was
+/// given.</summary>
+/// <remarks>An invalid value throws a <see cref="SettingsException"/> that names the value's source and the allowed values. Not thread-safe.</remarks>
 internal sealed class FlagSet
 {
     /// <summary>Maps former flag names, which still work, to the current names.</summary>
@@ -116,7 +117,7 @@ internal sealed class FlagSet
         return choices.Contains(choice) ? choice : throw Invalid(name, $"must be {string.Join(" or ", choices)}.");
     }
 
-    /// <summary>A version of three numbers.</summary>
+    /// <summary>A version in the form major.minor.patch.</summary>
     public Version Version(string name, Version fallback, string description)
     {
         string text = Text(name, "X.Y.Z", description, fallback.ToString()) ?? fallback.ToString();

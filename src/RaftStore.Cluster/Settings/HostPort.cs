@@ -3,7 +3,7 @@ using System.Net;
 
 namespace RaftStore.Cluster.Settings;
 
-/// <summary>A host and a port, as settings give them.</summary>
+/// <summary>A host and a port, as written in the settings.</summary>
 /// <param name="Host">A name, or an IP address without brackets.</param>
 /// <param name="Port">0 means any free port.</param>
 internal readonly record struct HostPort(string Host, int Port)

@@ -30,7 +30,7 @@ internal static class Quantities
         return TryMultiply(text, digits, unit, out bytes);
     }
 
-    /// <summary>Writes a number of bytes as a whole number of the largest possible unit.</summary>
+    /// <summary>Formats a byte count in the largest unit that gives a whole number.</summary>
     public static string FormatSize(long bytes)
     {
         int unit = bytes == 0 ? 0 : Math.Min((int)long.TrailingZeroCount(bytes) / 10, SizeUnits.Length - 1);

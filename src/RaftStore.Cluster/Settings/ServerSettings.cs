@@ -5,8 +5,7 @@ using RaftStore.Kv;
 namespace RaftStore.Cluster.Settings;
 
 /// <summary>The server's settings. Each row declares one flag: its name, default, range and help. To add a flag, add a row.</summary>
-/// <remarks>Get the settings from <see cref="SettingsLoader.Load"/>, which checks rules between flags and fills in the defaults that depend on other
-/// flags.</remarks>
+/// <remarks>Get the settings from <see cref="SettingsLoader.Load"/>. That method validates flag combinations and fills in dependent defaults.</remarks>
 /// <param name="Flags">The values that were given.</param>
 internal sealed record ServerSettings(FlagSet Flags)
 {
@@ -175,7 +174,7 @@ internal sealed record ServerSettings(FlagSet Flags)
 
     public bool ServesEtcd { get; } = Flags.Choice("etcd-api", ["on", "off"], "Whether etcd's API is served too, on the addresses of --listen.") == "on";
 
-    /// <summary>The default is the etcd version that the differential test runs against.</summary>
+    /// <summary>The reported etcd version. The default is the version used in the differential test.</summary>
     public Version EtcdVersion { get; } = Flags.Version("etcd-version", new Version(3, 5, 30),
         "The version reported to etcd's clients, for tools that require a later etcd. It changes no behaviour.");
 
@@ -211,7 +210,7 @@ internal sealed record InitialMember(string Name, string PeerAddress);
 /// <summary>The PEM files of one TLS endpoint.</summary>
 /// <param name="Certificate">The certificate, followed by any intermediate certificates.</param>
 /// <param name="Key">The certificate's key.</param>
-/// <param name="Authorities">The CAs of the other side's certificates; null to request no certificate.</param>
+/// <param name="Authorities">The CAs that validate the other side's certificate; null to request no certificate.</param>
 internal sealed record TlsPaths(string Certificate, string Key, string? Authorities);
 
 /// <summary>Where and how to write the audit log.</summary>

@@ -2,7 +2,6 @@ using System.Reflection;
 
 namespace RaftStore.Cluster.Settings;
 
-/// <summary>The program's version.</summary>
 internal static class ServerVersion
 {
     /// <summary>The assembly's version, without the build metadata after the plus sign.</summary>

@@ -176,7 +176,7 @@ internal static class SettingsLoader
         }
     }
 
-    /// <summary>Checks that all required flags of a group are given if any flag of the group is given.</summary>
+    /// <summary>Checks a group of flags: if any flag of the group is given, all its required flags must be given.</summary>
     private static void CheckTogether(FlagSet flags, string[] required, params string[] optional)
     {
         if (required.Concat(optional).FirstOrDefault(flags.Has) is { } given && Array.Find(required, name => !flags.Has(name)) is { } missing)

@@ -2,7 +2,7 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace RaftStore.Cluster.Tls;
 
-/// <summary>Notifies open connections when the CA of the other side's certificate is no longer trusted. Thread-safe.</summary>
+/// <summary>Notifies open connections when the remote certificate's CA is no longer trusted. Thread-safe.</summary>
 /// <param name="grace">How long such connections stay open. This gives an operator time to replace the files on every node.</param>
 internal sealed class CaTrust(TimeSpan grace)
 {

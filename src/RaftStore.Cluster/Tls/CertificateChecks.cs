@@ -16,7 +16,8 @@ internal static class CertificateChecks
     private static readonly Oid ServerAuth = new("1.3.6.1.5.5.7.3.1");
     private static readonly Oid ClientAuth = new("1.3.6.1.5.5.7.3.2");
 
-    /// <summary>Requires a node's certificate to have both serverAuth and clientAuth. User and client port certificates need only one of the two.</summary>
+    /// <summary>Requires a node's certificate to have both serverAuth and clientAuth. A user certificate needs only clientAuth, and a client port certificate
+    /// needs only serverAuth.</summary>
     public static X509ChainPolicy PeerPolicy(TlsCredentials credentials)
     {
         X509ChainPolicy policy = credentials.TrustOnlyAuthorities()!;
@@ -47,7 +48,7 @@ internal static class CertificateChecks
     }
 
     /// <summary>Lists why clients would refuse these credentials. Each reason is a phrase without a subject, such as "is self-signed".</summary>
-    /// <param name="current">The credentials in use; null at startup. The node has no other way to infer which CAs clients trust.</param>
+    /// <param name="current">The credentials in use; null at startup. These credentials are the only hint of which CAs clients trust.</param>
     public static IEnumerable<string> ForClients(TlsCredentials credentials, TlsCredentials? current, ServerSettings settings)
     {
         X509Certificate2 own = credentials.Certificate.TargetCertificate;

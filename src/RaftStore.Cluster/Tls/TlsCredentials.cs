@@ -9,7 +9,6 @@ namespace RaftStore.Cluster.Tls;
 /// <param name="Authorities">The trusted CAs; null if this side does not ask for certificates.</param>
 internal sealed record TlsCredentials(SslStreamCertificateContext Certificate, X509Certificate2Collection? Authorities)
 {
-    /// <summary>When the certificate expires.</summary>
     public DateTime NotAfter => Certificate.TargetCertificate.NotAfter.ToUniversalTime();
 
     /// <summary>Reads the credentials from the text of PEM files.</summary>

@@ -10,7 +10,7 @@ internal sealed class TlsFiles : IDisposable
     /// <summary>How often the files are reread. Rereading a few kilobytes is cheap, and modification times are unreliable for symbolic links.</summary>
     private static readonly TimeSpan ReloadInterval = TimeSpan.FromSeconds(2);
 
-    /// <summary>How long before a certificate expires the daily log warnings begin.</summary>
+    /// <summary>Daily log warnings begin this long before a certificate expires.</summary>
     private static readonly TimeSpan Notice = TimeSpan.FromDays(30);
 
     private readonly Lock _looking = new();
@@ -82,7 +82,7 @@ internal sealed class TlsFiles : IDisposable
             TlsCredentials next = TlsCredentials.Read(now.Item1, now.Item2, now.Item3);
             CheckDates(next);
 
-            // Ignore validation errors that the old certificate also has. They may be harmless, such as a host name that no client uses.
+            // Ignore validation errors that the old certificate also has. Such errors may be harmless, such as a host name that no client uses.
             if (_findFaults(next, Current).Except(_findFaults(Current, null)).FirstOrDefault() is { } fault)
             {
                 throw new CryptographicException($"It {fault}");

@@ -3,8 +3,8 @@ using System.Security.Cryptography.X509Certificates;
 
 namespace RaftStore.Cluster.Tls;
 
-/// <summary>Trusts every CA in a file, as etcd does. This includes an intermediate CA without its root, which cert-manager and Vault often provide. By default
-/// .NET trusts only roots. Both the server and kvctl use this class.</summary>
+/// <summary>Trusts every CA in a file, as etcd does. An intermediate CA is trusted even without its root, because cert-manager and Vault often omit the root.
+/// By default .NET trusts only roots. Both the server and kvctl use this class.</summary>
 public static class TrustAnchors
 {
     /// <summary>A policy that builds chains up to these CAs, and never downloads certificates.</summary>
@@ -28,7 +28,7 @@ public static class TrustAnchors
         options.CertificateChainPolicy = PolicyFor(authorities);
         if (authorities.Any(authority => authority.Subject != authority.Issuer))
         {
-            // Use a callback only for an intermediate CA, because with a callback the TLS error no longer says what is wrong.
+            // Use a callback only for an intermediate CA, because a callback removes the details from the TLS error.
             options.RemoteCertificateValidationCallback = (_, _, chain, errors)
                 => (errors & ~SslPolicyErrors.RemoteCertificateChainErrors) == SslPolicyErrors.None && FaultsOf(chain) == X509ChainStatusFlags.NoError;
         }

@@ -4,8 +4,8 @@ namespace RaftStore.Cluster.Transport;
 
 /// <summary>Splits the bytes of one connection into frames. Frames are slices of a shared chunk. The receiver may keep a frame, so a chunk is never reused. Not
 /// thread-safe.</summary>
-/// <remarks>Four zero bytes in place of a frame are a keep-alive. Memory is allocated as bytes arrive, not from the declared length, because an attacker needs
-/// only four bytes to declare a huge frame.</remarks>
+/// <remarks>Four zero bytes in place of a frame are a keep-alive. Memory is allocated only as bytes arrive. The declared length is not trusted, because an
+/// attacker could declare a huge frame with four bytes.</remarks>
 internal sealed class FrameSplitter : IDisposable
 {
     /// <summary>Bytes in a chunk: small enough to stay off the large-object heap, which is collected only with the oldest generation.</summary>
@@ -14,8 +14,8 @@ internal sealed class FrameSplitter : IDisposable
     /// <summary>The longest frame that shares a chunk. A longer frame is received directly into its own buffer.</summary>
     public const int MaxSharedFrameBytes = 16 << 10;
 
-    /// <summary>The initial buffer size for a long frame. It fits an ordinary frame: 256 KiB of entries and a header. For a longer frame, the buffer doubles
-    /// whenever it is full, and the bytes are copied.</summary>
+    /// <summary>The initial buffer size for a long frame. The buffer fits an ordinary frame: 256 KiB of entries and a header. For a longer frame, the buffer
+    /// doubles whenever it is full, and the bytes are copied.</summary>
     public const int MaxFirstBytes = 272 << 10;
 
     /// <summary>A chunk with less free space than this is replaced, because each receive costs a system call.</summary>
@@ -43,7 +43,6 @@ internal sealed class FrameSplitter : IDisposable
         _memory = memory;
     }
 
-    /// <summary>The bytes of a keep-alive.</summary>
     public static ReadOnlyMemory<byte> KeepAlive { get; } = new byte[sizeof(int)];
 
     /// <summary>The buffer for the next bytes of the connection; never empty.</summary>
@@ -175,6 +174,5 @@ internal sealed class FrameMemoryLimit(long maxBytes)
         return false;
     }
 
-    /// <summary>Releases reserved bytes.</summary>
     public void Release(long bytes) => Interlocked.Add(ref _takenBytes, -bytes);
 }

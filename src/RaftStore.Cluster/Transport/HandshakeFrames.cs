@@ -16,7 +16,6 @@ namespace RaftStore.Cluster.Transport;
 /// </remarks>
 internal static class HandshakeFrames
 {
-    /// <summary>The header's length in bytes.</summary>
     public const int HeaderBytes = 12;
 
     /// <summary>The longest handshake request or response, in bytes; a valid message is under 1,000 bytes.</summary>
@@ -24,10 +23,8 @@ internal static class HandshakeFrames
 
     private const uint Magic = 0x31505352;
 
-    /// <summary>Encodes a handshake request with its header.</summary>
     public static byte[] Encode(HandshakeRequest request) => Encode(ProtobufMessages.Encode(request));
 
-    /// <summary>Encodes a handshake response with its header.</summary>
     public static byte[] Encode(HandshakeResponse response) => Encode(ProtobufMessages.Encode(response));
 
     /// <summary>Puts the header in front of a message.</summary>

@@ -7,7 +7,7 @@ namespace RaftStore.Cluster.Transport;
 /// down. So the check also asks the known members for their member lists. Thread-safe; calls block.</summary>
 internal sealed class MemberCheck(PeerTransport transport, PeerSockets sockets, PeerLimits limits)
 {
-    /// <summary>The maximum response size. It fits <see cref="ConfigurationCodec.MaxMembers"/> members with the longest names and addresses.</summary>
+    /// <summary>The maximum response size. The limit fits <see cref="ConfigurationCodec.MaxMembers"/> members with the longest names and addresses.</summary>
     public const int MaxResponseBytes = 4 << 20;
 
     private readonly Lock _asking = new();
@@ -53,7 +53,7 @@ internal sealed class MemberCheck(PeerTransport transport, PeerSockets sockets, 
             IEnumerable<Member> others = transport.Newest.Members.Where(member => member.Id != transport.Self.Id);
             _heard = [.. others.SelectMany(member => transport.AddressesOf(member).Select(address => Ask(member, address)).OfType<Configuration>().Take(1))];
 
-            // Cache the responses long enough for a member to reconnect after its handshake has timed out.
+            // Cache the responses, so that a member whose handshake timed out can reconnect in time.
             _nextRoundMs = Environment.TickCount64 + (2 * limits.RedialMaxMs);
         }
     }

@@ -8,7 +8,7 @@ internal static class MisdirectedHttp
 {
     private const int MaxMethodLength = 7;
 
-    /// <summary>How many bytes of a request to read before the connection is closed. Closing it earlier could discard the response.</summary>
+    /// <summary>How many bytes of a request to read before the connection is closed. Closing the connection earlier could discard the response.</summary>
     private const int MaxDrainedBytes = 64 << 10;
 
     private static readonly byte[] Response = Format();

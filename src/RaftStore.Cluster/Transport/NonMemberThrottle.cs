@@ -1,10 +1,9 @@
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Limits the frame rate of a node that is not a known member, because its frames share the event loop with the members' frames. Not
-/// thread-safe.</summary>
+/// <summary>Limits a non-member's frame rate, so that it cannot take event loop time from the members. Not thread-safe.</summary>
 internal sealed class NonMemberThrottle
 {
-    /// <summary>The maximum frames per second on one connection. A leader that this node does not know yet needs far fewer.</summary>
+    /// <summary>The maximum frames per second on one connection. The sender may be a new leader, but a leader needs far fewer frames.</summary>
     public const int MaxFrames = 1000;
 
     private const int WindowMs = 1000;
@@ -12,7 +11,6 @@ internal sealed class NonMemberThrottle
     private long _beganMs = long.MinValue / 2;
     private int _frames;
 
-    /// <summary>Counts a frame.</summary>
     public void Count() => _frames++;
 
     /// <summary>How long to stop reading, in milliseconds.</summary>

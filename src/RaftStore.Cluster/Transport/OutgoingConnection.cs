@@ -6,9 +6,9 @@ namespace RaftStore.Cluster.Transport;
 
 /// <summary>One channel to one peer. Its own thread connects, performs the handshake, sends queued frames, and reconnects when the connection is lost.
 /// <see cref="Send"/> never blocks.</summary>
-/// <remarks> If nothing is queued, the caller's thread sends a short frame directly, or as much of it as the kernel accepts without blocking. This saves waking
-/// a thread for a single request. Everything else is queued, and the channel's thread sends it in batches. Measured on two cores, a round trip of 300 bytes
-/// over loopback costs 18–23 µs of processor time this way, and 38–43 µs through the queue. </remarks>
+/// <remarks> If nothing is queued, the caller's thread sends a short frame directly. Any bytes that the kernel does not accept at once are queued. A direct
+/// send saves a thread wake-up. All other frames are queued, and the channel's thread sends them in batches. Measured on two cores, a round trip of 300 bytes
+/// over loopback costs 18–23 µs of processor time with direct sends, and 38–43 µs through the queue. </remarks>
 internal sealed class OutgoingConnection : IDisposable
 {
     private readonly Lock _gate = new();
@@ -55,7 +55,6 @@ internal sealed class OutgoingConnection : IDisposable
         _thread = new Thread(Run, maxStackSize: 256 << 10) { IsBackground = true, Name = $"to {peer.Name} {channel}" };
     }
 
-    /// <summary>Starts connecting.</summary>
     public void Start() => _thread.Start();
 
     /// <summary>Sends or queues a frame. Never blocks.</summary>
@@ -252,7 +251,7 @@ internal sealed class OutgoingConnection : IDisposable
     }
 
     /// <summary>Sends until the queue is empty. No other thread sends meanwhile, because <see cref="_isSending"/> is set.</summary>
-    /// <param name="staysSending">True to keep other threads from sending afterwards, too.</param>
+    /// <param name="staysSending">True to keep blocking sends from other threads after the queue is empty.</param>
     /// <returns>Why the connection ended, or null.</returns>
     private string? Drain(PeerSocket socket, bool staysSending = false)
     {
@@ -315,8 +314,8 @@ internal sealed class OutgoingConnection : IDisposable
         }
     }
 
-    /// <summary>Waits for the reconnect backoff. The wait ends early if the peer is seen alive, but always lasts for the minimum backoff. Otherwise two nodes
-    /// that close each other's connections would reconnect in a tight loop.</summary>
+    /// <summary>Waits for the reconnect backoff. If the peer is known to be alive, the wait ends early, but never before the minimum backoff. Otherwise two
+    /// nodes that close each other's connections would reconnect in a tight loop.</summary>
     private void WaitToRedial(int delayMs)
     {
         long startMs = Environment.TickCount64;

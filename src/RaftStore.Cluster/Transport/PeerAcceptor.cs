@@ -28,13 +28,13 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
     private MemberCheck? _members;
     private IBootstrapHandler? _bootstrap;
 
-    /// <summary>Passes bootstrap connections to this handler from now on. Before this call, initial members are told to retry.</summary>
+    /// <summary>Passes bootstrap connections to this handler from now on. Until then, initial members get a retryable refusal.</summary>
     public void Open(IBootstrapHandler bootstrap) => Volatile.Write(ref _bootstrap, bootstrap);
 
-    /// <summary>Tells initial members to try again from now on.</summary>
+    /// <summary>Refuses bootstrap connections from now on. The refusal is retryable.</summary>
     public void CloseBootstrap() => Volatile.Write(ref _bootstrap, null);
 
-    /// <summary>Passes the connections of members to this transport from now on. Before this call, members are told to retry.</summary>
+    /// <summary>Passes the connections of members to this transport from now on. Until then, members get a retryable refusal.</summary>
     public void Open(PeerTransport transport)
     {
         _members = new MemberCheck(transport, sockets, limits);
@@ -66,7 +66,7 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
 
             if (response.Refusal == HandshakeRefusal.Target && transport?.Members.IsMember(new NodeId(request.SenderId)) == true)
             {
-                // The sender has not applied a membership change yet, so it still expects the previous member with this node's name or address.
+                // The sender has not applied a membership change yet. It expects the former member that had this node's name or address.
                 sockets.Meter.CountHandshakeRefused();
                 return;
             }
@@ -107,7 +107,7 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
         }
     }
 
-    /// <summary>Adds this build's versions. A refusal gets none, because its receiver is not trusted.</summary>
+    /// <summary>Adds this build's versions to a response. Refusals omit the versions, because the receiver is not trusted.</summary>
     private static HandshakeResponse WithVersions(HandshakeResponse response) => response.Refusal != HandshakeRefusal.None
         ? response : response with { ProgramVersion = ServerVersion.Text, MaxRulesVersion = (int)Kv.RulesVersion.Latest };
 

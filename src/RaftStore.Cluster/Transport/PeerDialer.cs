@@ -9,7 +9,7 @@ namespace RaftStore.Cluster.Transport;
 /// <param name="statusOf">Returns the text to log after a node's id.</param>
 internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel channel, Func<NodeId, string> statusOf, OutgoingOptions setting)
 {
-    /// <summary>The wait before new certificates are tried again, in milliseconds. The peer may get the new CA later than this node.</summary>
+    /// <summary>The delay before retrying with the new certificates, in milliseconds. The peer may get the new CA later than this node.</summary>
     private const int TrialPauseMs = 5000;
 
     private TlsCredentials? _credentials;

@@ -5,7 +5,7 @@ namespace RaftStore.Cluster.Transport;
 /// <summary>Limits and timeouts of the peer connections. Only tests override them, to shorten the timeouts.</summary>
 internal sealed record PeerLimits
 {
-    /// <summary>The maximum number of concurrent handshakes; beyond it, the oldest connection is closed. The limit lets every member of a large cluster
+    /// <summary>The maximum number of concurrent handshakes. Above the limit, the oldest connection is closed. The limit lets every member of a large cluster
     /// reconnect all channels at once, but bounds the memory that other callers can use. A member's handshake takes milliseconds, so the oldest connection
     /// belongs to an idle non-member.</summary>
     public const int MaxHandshakes = 32;
@@ -14,8 +14,8 @@ internal sealed record PeerLimits
     /// another thread (10–25 µs).</summary>
     public int MaxDirectBytes { get; init; } = 64 << 10;
 
-    /// <summary>Timeout for the TLS handshake and the handshake request on an accepted connection, in milliseconds. A member needs three round trips for
-    /// both.</summary>
+    /// <summary>Timeout for the TLS handshake and the handshake request on an accepted connection, in milliseconds. The two steps take three round trips in
+    /// total.</summary>
     public int AcceptTimeoutMs { get; init; } = 2500;
 
     /// <summary>Timeout for each later step of the handshake, in milliseconds.</summary>
@@ -37,7 +37,7 @@ internal sealed record PeerLimits
     /// <summary>The first wait before reconnecting, in milliseconds; it doubles up to <see cref="RedialMaxMs"/>.</summary>
     public int RedialMinMs { get; init; } = 50;
 
-    /// <summary>The longest wait before reconnecting, in milliseconds. A restarted peer is reconnected within about this time.</summary>
+    /// <summary>The longest wait before reconnecting, in milliseconds. This is roughly the longest time to reconnect to a restarted peer.</summary>
     public int RedialMaxMs { get; init; } = 1000;
 
     /// <summary>How long a removed member stays connected, in milliseconds. This gives the leader enough time to notify the member of its removal.</summary>
@@ -46,18 +46,18 @@ internal sealed record PeerLimits
     /// <summary>How often to look for removed members, in milliseconds. A member that missed its removal is notified in its next handshake.</summary>
     public int LingerCheckMs { get; init; } = 5000;
 
-    /// <summary>Memory for long frames from non-members, not counting the first <see cref="FrameSplitter.MaxFirstBytes"/> of each frame. It fits two frames of
-    /// maximum length, because an unknown node may be the leader.</summary>
+    /// <summary>Memory for long frames from non-members, not counting the first <see cref="FrameSplitter.MaxFirstBytes"/> of each frame. The limit fits two
+    /// frames of maximum length, because an unknown node may be the leader.</summary>
     public const long MaxNonMemberFrameBytes = 2L * PeerFrames.MaxLengthBytes;
 
-    /// <summary>The longest frame accepted on a channel. Only entries and forwarded writes need the full length. The other channels need only enough for the
+    /// <summary>The longest frame accepted on a channel. Only entries and forwarded writes need the full length. The other channels only need to fit the
     /// largest possible member list.</summary>
     public static int MaxFrameBytes(PeerChannel channel) => channel == PeerChannel.Bulk ? PeerFrames.MaxLengthBytes : 4 << 20;
 
     /// <summary>The capacity of a channel's send queue, in bytes. Frames that do not fit are dropped, and the core resends them. An empty queue accepts a frame
     /// of any size.</summary>
-    /// <remarks>Control: over ten thousand heartbeats, far more than needed. Bulk: twice the core's limit on in-flight bytes per follower, so the core's limit
-    /// applies first and half remains for forwarded requests. Snapshot: sixteen chunks, enough for the snapshot worker at any send rate.</remarks>
+    /// <remarks>Control: over ten thousand heartbeats, far more than needed. Bulk: twice the core's limit on in-flight bytes per follower, so that the core's
+    /// limit applies first. The other half is for forwarded requests. Snapshot: sixteen chunks, enough for the snapshot worker at any send rate.</remarks>
     public static int MaxQueueBytes(PeerChannel channel) => channel switch
     {
         PeerChannel.Control => 1 << 20,

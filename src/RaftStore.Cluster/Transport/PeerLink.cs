@@ -6,7 +6,7 @@ internal sealed class PeerLink(Member peer, bool isNonMember, OutgoingConnection
     /// <summary>The peer's description, from the configuration or, for a non-member, from the handshake.</summary>
     public Member Peer { get; } = peer;
 
-    /// <summary>True if this node does not know the peer as a member. The peer may have been added by entries that this node does not have yet.</summary>
+    /// <summary>True if this node does not know the peer as a member. The peer may be a new member, because this node's log may be behind.</summary>
     public bool IsNonMember { get; } = isNonMember;
 
     /// <summary>The connections that this node opened, by channel.</summary>
@@ -18,7 +18,6 @@ internal sealed class PeerLink(Member peer, bool isNonMember, OutgoingConnection
     /// <summary>When the peer stopped being a member, as <see cref="Environment.TickCount64"/>; -1 while it is a member.</summary>
     public long LeftMs { get; set; } = -1;
 
-    /// <summary>Closes every connection.</summary>
     public void Close()
     {
         foreach (PeerSocket? socket in Incoming)

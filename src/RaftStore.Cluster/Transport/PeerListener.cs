@@ -2,7 +2,7 @@ using System.Net.Sockets;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Listens on the peer port. Each connection gets its own thread, for the handshake and everything after it.</summary>
+/// <summary>Listens on the peer port. Each connection runs on its own thread, starting with the handshake.</summary>
 /// <remarks><see cref="PeerLimits.MaxHandshakes"/> limits the number of concurrent handshakes. After the handshake, <see cref="PeerAcceptor"/> keeps one
 /// connection for each member and channel.</remarks>
 internal sealed class PeerListener : IDisposable
@@ -10,7 +10,7 @@ internal sealed class PeerListener : IDisposable
     /// <summary>Connections that the kernel queues until they are accepted.</summary>
     private const int Backlog = 64;
 
-    /// <summary>How long to wait after accepting failed (for example for lack of file descriptors), in milliseconds.</summary>
+    /// <summary>How long to wait after a failed accept (for example for lack of file descriptors), in milliseconds.</summary>
     private const int RetryMs = 100;
 
     private readonly Lock _gate = new();
@@ -44,13 +44,12 @@ internal sealed class PeerListener : IDisposable
         _thread = new Thread(Accept, maxStackSize: 256 << 10) { IsBackground = true, Name = "peer listener" };
     }
 
-    /// <summary>The bound port; differs from the requested one if that was 0.</summary>
+    /// <summary>The bound port. If port 0 was requested, this is the port that the system chose.</summary>
     public int Port => ((System.Net.IPEndPoint)_socket.LocalEndPoint!).Port;
 
     /// <summary>The bound address, as host:port.</summary>
     public string Address => _socket.LocalEndPoint!.ToString()!;
 
-    /// <summary>Starts accepting connections.</summary>
     public void Start()
     {
         PeerLog.Listening(_log, Address);
@@ -161,7 +160,7 @@ internal sealed class PeerListener : IDisposable
         }
         catch (Exception e) when (e is SocketException or ObjectDisposedException)
         {
-            // The other side has closed the connection, or this node has.
+            // One of the two sides has closed the connection.
         }
         catch (HandshakeException e)
         {

@@ -5,7 +5,8 @@ using RaftStore.Cluster.Tls;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>One TCP connection to a peer, encrypted after <see cref="Encrypt"/>. One thread reads, one sends, any thread may close.</summary>
+/// <summary>One TCP connection to a peer, encrypted after <see cref="Encrypt"/>. One thread reads and one thread sends. Any thread may close the
+/// connection.</summary>
 internal sealed class PeerSocket : IDisposable
 {
     /// <summary>The maximum number of buffers in one send. Up to this number, the runtime does not allocate.</summary>
@@ -36,7 +37,6 @@ internal sealed class PeerSocket : IDisposable
     /// <summary>The remote address, for the log.</summary>
     public string Remote { get; }
 
-    /// <summary>True after <see cref="Dispose"/>.</summary>
     public bool IsClosed => Volatile.Read(ref _isClosed) != 0;
 
     /// <summary>Connects.</summary>
@@ -67,7 +67,7 @@ internal sealed class PeerSocket : IDisposable
         }
     }
 
-    /// <summary>Performs the TLS handshake, and blocks. Call it before anything is sent or received.</summary>
+    /// <summary>Performs the TLS handshake, and blocks. Call this method before anything is sent or received.</summary>
     /// <exception cref="HandshakeException">One side rejects the other's certificate.</exception>
     /// <exception cref="SocketException">The connection broke.</exception>
     public void Encrypt(TlsFiles certificates, bool isServer, int timeoutMs)
@@ -76,7 +76,7 @@ internal sealed class PeerSocket : IDisposable
         _distrusting = _tls.Distrusted.Register(ShutDown);
     }
 
-    /// <summary>Whether the other side has a certificate for that name or IP address.</summary>
+    /// <summary>Whether the other side has a certificate for the given name or IP address.</summary>
     public bool HasName(string host) => _tls?.Remote.Names(host) == true;
 
     /// <summary>Whether the other side's certificate is valid for the member's name, or for the host of one of the member's addresses. Without TLS, every
@@ -121,7 +121,7 @@ internal sealed class PeerSocket : IDisposable
     public int TrySend(IList<ArraySegment<byte>> pieces, out bool broke) =>
         _tls is { } tls ? tls.TrySend(pieces, out broke) : TrySendPlain(pieces, out broke);
 
-    /// <summary><see cref="Receive"/> for <see cref="PeerTlsStream"/>.</summary>
+    /// <summary>The unencrypted <see cref="Receive"/>, used by <see cref="PeerTlsStream"/>.</summary>
     internal int ReceivePlain(Span<byte> target, int timeoutMs)
     {
         SocketError error;
@@ -159,7 +159,7 @@ internal sealed class PeerSocket : IDisposable
         return count;
     }
 
-    /// <summary><see cref="SendAll"/> for <see cref="PeerTlsStream"/>.</summary>
+    /// <summary>The unencrypted <see cref="SendAll"/>, used by <see cref="PeerTlsStream"/>.</summary>
     internal void SendAllPlain(ReadOnlySpan<byte> source, int timeoutMs)
     {
         while (!source.IsEmpty)
@@ -180,7 +180,7 @@ internal sealed class PeerSocket : IDisposable
         }
     }
 
-    /// <summary><see cref="TrySend"/> for <see cref="PeerTlsStream"/>.</summary>
+    /// <summary>The unencrypted <see cref="TrySend"/>, used by <see cref="PeerTlsStream"/>.</summary>
     internal int TrySendPlain(ReadOnlyMemory<byte> bytes, out bool broke)
     {
         try
@@ -246,7 +246,7 @@ internal sealed class PeerSocket : IDisposable
         }
     }
 
-    /// <summary>Closes the connection and wakes every thread that is blocked on it. Any thread may call it, more than once.</summary>
+    /// <summary>Closes the connection and wakes every thread that is blocked on it. Thread-safe and idempotent.</summary>
     public void Dispose()
     {
         if (Interlocked.Exchange(ref _isClosed, 1) != 0)
@@ -261,7 +261,7 @@ internal sealed class PeerSocket : IDisposable
         _tls?.Dispose();
     }
 
-    /// <summary>Wakes a thread that is blocked in a receive; closing the descriptor alone would not wake it.</summary>
+    /// <summary>Wakes a thread that is blocked in a receive; closing the descriptor alone would not wake the thread.</summary>
     private void ShutDown()
     {
         try
@@ -286,8 +286,8 @@ internal sealed class PeerSocket : IDisposable
         }
     }
 
-    /// <summary>Makes the kernel detect a dead peer machine within seconds instead of 15 minutes. Detection relies on unacknowledged data, and the keep-alives
-    /// make sure that there is such data.</summary>
+    /// <summary>Makes the kernel detect a dead peer machine within seconds instead of 15 minutes. The kernel detects a failure only if sent data stays
+    /// unacknowledged, so idle connections send keep-alives.</summary>
     private static void NoticeDeadPeers(Socket socket)
     {
         const int tcpLevel = 6;

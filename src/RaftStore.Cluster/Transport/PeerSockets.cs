@@ -7,7 +7,7 @@ namespace RaftStore.Cluster.Transport;
 /// <summary>Opens and accepts a node's peer connections. Counts them, and encrypts them if the node has certificates.</summary>
 internal sealed class PeerSockets(PeerMeter meter, TlsFiles? certificates = null)
 {
-    /// <summary>The connect timeout is divided by the number of addresses of a host name, but by at most this number.</summary>
+    /// <summary>The maximum divisor of the connect timeout. The timeout is divided among the addresses of a host name.</summary>
     private const int MaxShares = 4;
 
     /// <summary>Counts connections and bytes.</summary>
@@ -16,7 +16,7 @@ internal sealed class PeerSockets(PeerMeter meter, TlsFiles? certificates = null
     /// <summary>This node's current certificates; null for none.</summary>
     public TlsCredentials? Credentials => certificates?.Current;
 
-    /// <summary>A node whose certificate has one of these names is accepted as a member, even if this node does not know it yet.</summary>
+    /// <summary>The trusted certificate names. A node with such a name is accepted as a member, even if it is not in this node's member list.</summary>
     public IReadOnlyList<string> TrustedNames { get; init; } = [];
 
     /// <summary>Connects, and performs the mutual TLS handshake if the node has certificates.</summary>

@@ -9,7 +9,7 @@ namespace RaftStore.Cluster.Transport;
 
 /// <summary>Encrypts one connection between nodes with TLS. Each side must have a certificate from a CA that the other side trusts.</summary>
 /// <remarks>A sender must never block, and <see cref="SslStream"/> cannot do partial writes. So encrypted bytes are buffered here, and count as sent only when
-/// the kernel has taken all of them. Until then the caller offers the same bytes again, but they are encrypted only once.</remarks>
+/// the kernel has taken all of them. Until then the caller retries with the same bytes, which are not encrypted again.</remarks>
 internal sealed class PeerTlsStream : IDisposable
 {
     /// <summary>The maximum number of bytes to encrypt at a time.</summary>

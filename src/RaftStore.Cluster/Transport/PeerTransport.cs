@@ -8,15 +8,15 @@ namespace RaftStore.Cluster.Transport;
 
 /// <summary>The network of one running node: three channels to every other member, and the connections that other members open. This class and the types that
 /// its connections share are thread-safe.</summary>
-/// <remarks> A connection carries frames in one direction only, from the node that opened it. So two nodes that dial each other at the same time need not agree
-/// on which connection to keep, and each direction can fail independently. The configuration decides who the members are. A removed member stays connected for
-/// a while, so that it learns of its removal. An unknown node of the same cluster is also served, because it may have been added by entries that this node does
-/// not have yet (<see cref="MemberCheck"/>). </remarks>
+/// <remarks> A connection carries frames in one direction only, from the node that opened it. So two nodes can dial each other at the same time without
+/// choosing a connection to keep. Each direction can fail independently. The configuration decides who the members are. A removed member stays connected for a
+/// while, so that it learns of its removal. An unknown node of the same cluster is also served, because it may be a new member and this node's log may be
+/// behind (<see cref="MemberCheck"/>). </remarks>
 internal sealed class PeerTransport : IPeerTransport, IDisposable
 {
     private const int Channels = 3;
 
-    /// <summary>The most non-members to serve. Fewer members than this are expected to join while one node is down.</summary>
+    /// <summary>The maximum number of non-members to serve. The limit exceeds the number of members that are likely to join while one node is down.</summary>
     private const int MaxNonMembers = 16;
 
     private readonly Lock _gate = new();
@@ -120,7 +120,8 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
     /// <summary>True if a peer has an open connection to this node. A connection closes if the peer is silent for too long.</summary>
     public bool HasConnectionFrom(NodeId peer) => Links.GetValueOrDefault(peer)?.Incoming[(int)PeerChannel.Control] is not null;
 
-    /// <summary>A member's program version, as of this node's last connection to it; null if there was none, or the member reported no version.</summary>
+    /// <summary>A member's program version, as of this node's last connection to it; null if there was no connection, or the member reported no
+    /// version.</summary>
     public string? VersionOf(NodeId member) =>
         member == Self.Id ? ServerVersion.Text : Volatile.Read(ref _versions).GetValueOrDefault(member) is { Length: > 0 } version ? version : null;
 
@@ -179,7 +180,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
             PeerLog.Ended(_log, from.Name, from.Id, StatusOf(from.Id), channel, why);
         }
 
-        // If the peer's process ended, the outgoing connection is dead too. Check it now, before a request waits on it.
+        // If the peer's process ended, the outgoing connection is dead too. Check that connection now, before a request has to wait for it.
         ProbePeer(from.Id);
         socket.Dispose();
         lock (_gate)
@@ -266,8 +267,8 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         }
     }
 
-    /// <summary>Updates a node's description. An open connection stays, even if the address has changed: its handshake has verified the peer, and frames in
-    /// flight must not be lost. A new address matters only for the next attempt to connect.</summary>
+    /// <summary>Updates a node's description. An open connection is kept even if the address has changed, so that no frames are lost. The handshake has already
+    /// verified the peer. A new address matters only for the next attempt to connect.</summary>
     private void Redescribe(PeerLink link, Member peer, bool isNonMember)
     {
         if (link.Peer.PeerAddress == peer.PeerAddress && link.IsNonMember == isNonMember)

@@ -2,7 +2,7 @@ using System.Net.Sockets;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Probes the node at an address for its identity: one connection, one request, one response. It blocks.</summary>
+/// <summary>Probes the node at an address for its identity: one connection, one request, one response. Calls block.</summary>
 internal static class ProbeClient
 {
     /// <summary>The longest response, in bytes: space for <see cref="BootstrapCodec.MaxInitialMembers"/> initial members with the longest names and

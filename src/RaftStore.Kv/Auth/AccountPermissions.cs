@@ -6,7 +6,7 @@ public sealed class AccountPermissions
     /// <summary>The permissions of an anonymous caller.</summary>
     public static readonly AccountPermissions None = new([], AdminPermissions.None, isAuthenticated: false, isRoot: false);
 
-    /// <summary>All permissions. The role <see cref="AuthRole.Root"/> has them, and so does every caller while authentication is off.</summary>
+    /// <summary>All permissions. Granted to the role <see cref="AuthRole.Root"/>, and to every caller while authentication is off.</summary>
     public static readonly AccountPermissions All = new([], AdminPermissions.All, isAuthenticated: true, isRoot: true);
 
     private readonly RangeSet _readable;
@@ -23,7 +23,7 @@ public sealed class AccountPermissions
         _isRoot = isRoot;
     }
 
-    /// <summary>True if the caller has an account, whatever its roles.</summary>
+    /// <summary>True if the caller has an account, with or without roles.</summary>
     public bool IsAuthenticated { get; }
 
     /// <summary>True if checks can be skipped: everything is allowed, and there is no observer.</summary>
@@ -38,7 +38,7 @@ public sealed class AccountPermissions
         : new AccountPermissions([.. roles.SelectMany(role => role.Permissions)], roles.Aggregate(AdminPermissions.None, (admin, role) => admin | role.Admin),
             isAuthenticated: true, isRoot: false);
 
-    /// <summary>Returns a copy that also reports each check to <paramref name="observer"/>, which so learns the keys that a request accesses.</summary>
+    /// <summary>Returns a copy that reports each check to <paramref name="observer"/>. Use it to find out which keys a request accesses.</summary>
     public AccountPermissions WithObserver(Action<KeyRange, KeyAccess> observer)
     {
         AccountPermissions observed = (AccountPermissions)MemberwiseClone();

@@ -30,7 +30,7 @@ internal ref struct AuthCodec(ReadOnlySpan<byte> source)
 
     internal byte[] ReadBytes() => Take(ReadNumber()).ToArray();
 
-    /// <summary>Reads UTF-8 and rejects invalid bytes. Re-encoding invalid bytes would lengthen the text, perhaps beyond what a snapshot accepts.</summary>
+    /// <summary>Reads UTF-8 and rejects invalid bytes. Replacement characters could make the record too long for a snapshot.</summary>
     internal string ReadText()
     {
         ReadOnlySpan<byte> text = Take(ReadNumber());

@@ -7,7 +7,7 @@ public abstract record AuthRecord(string Name)
     /// <summary>The longest name, in UTF-16 code units.</summary>
     public const int MaxNameLength = 1024;
 
-    /// <summary>The longest plain name; see <see cref="IsPlainName"/>.</summary>
+    /// <summary>The longest name before rules version 4; see <see cref="IsPlainName"/>.</summary>
     public const int MaxPlainNameLength = 64;
 
     /// <summary>The longest record, in bytes.</summary>

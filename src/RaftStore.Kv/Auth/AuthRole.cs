@@ -6,7 +6,7 @@ namespace RaftStore.Kv.Auth;
 /// <param name="Admin">The permissions to administer the cluster.</param>
 public sealed record AuthRole(string Name, IReadOnlyList<KeyPermission> Permissions, AdminPermissions Admin) : AuthRecord(Name)
 {
-    /// <summary>The role that may do everything. This role always exists, and its stored record cannot restrict it.</summary>
+    /// <summary>The role that may do everything. This role always exists, and always has all permissions, regardless of its stored record.</summary>
     public const string Root = "root";
 
     internal override AuthKind Kind => AuthKind.Role;

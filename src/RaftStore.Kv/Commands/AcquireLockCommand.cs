@@ -7,12 +7,12 @@ namespace RaftStore.Kv.Commands;
 
 /// <summary>Acquires a lock, or joins its queue.</summary>
 /// <param name="Name">The lock's name.</param>
-/// <param name="Owner">A name that the client chooses. If a named owner already has a claim, that claim is renewed with the new time to live.</param>
+/// <param name="Owner">A name that the client chooses. If a claim with this non-empty owner exists, that claim is renewed with the new TTL.</param>
 /// <param name="TtlMs">How long the claim lives after each renewal of its lease, in milliseconds.</param>
 /// <param name="Ticket">A unique id of the request, above 0. <see cref="LeaveLockCommand"/> ends a claim only if the claim still has this ticket.</param>
 /// <param name="Waits">True to join the queue if another owner holds the lock.</param>
 /// <param name="Exists">True to only renew the owner's claim, and never create one.</param>
-/// <remarks>The result's <see cref="KvResult.Lease"/> is the claim's lease, and its <see cref="KvResult.Version"/> is the token, or 0 while the claim waits.
+/// <remarks><see cref="KvResult.Lease"/> returns the claim's lease. <see cref="KvResult.Version"/> returns the fencing token, or 0 while the claim waits.
 /// <code>
 ///  0  kind 12, format 1, flags (bit 0: waits, bit 1: exists), 0
 ///  4  u32  bytes of the name
@@ -105,7 +105,7 @@ public readonly record struct AcquireLockCommand(string Name, string Owner, long
             return entry.Unchanged(KvStatus.TooManyLeases);
         }
 
-        // The queue is ordered by lease id, so the new id must exceed that of the last claim. Client-chosen lease ids can make that id high.
+        // The queue is ordered by lease id, so the new id must be above the last claim's. That id may be high, because clients can choose lease ids.
         long lease = Math.Max(state.AppliedIndex * GrantLeaseCommand.IdsPerEntry, queue.LastLease + 1);
         LockClaim added = new(Name, Owner, state.Leases.FreeIdFrom(lease), Ticket, Token: 0);
         if (!state.HasCapacityFor(added.StoredBytes + LeasesView.StoredBytesEach))

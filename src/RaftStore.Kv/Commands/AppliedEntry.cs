@@ -19,11 +19,11 @@ internal sealed class AppliedEntry(KvState state)
     /// <summary>The result for the proposer. The entry's remaining work may still replace this result.</summary>
     internal KvResult Result { get; set; }
 
-    /// <summary>True once a transaction has passed the quota check for all its puts. The puts must not be checked again, because tombstones from the
-    /// transaction's own deletes count towards the quota and could fail the check.</summary>
+    /// <summary>True once a transaction has passed the quota check for all its puts. The puts must not be checked again: the transaction's deletes add
+    /// tombstones, which could make a second check fail.</summary>
     internal bool HasCheckedQuota { get; set; }
 
-    /// <summary>The remaining budget for range items that the result may hold inline.</summary>
+    /// <summary>The remaining budget for returning range items inline in the result.</summary>
     internal InlineBudget Inline { get; set; }
 
     /// <summary>A hint: the index leaf where the key of the next put probably belongs. A wrong hint costs only time.</summary>

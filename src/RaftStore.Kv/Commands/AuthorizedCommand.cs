@@ -3,7 +3,7 @@ using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Executes another command for an account, with the permissions that the account has when the entry is applied.</summary>
+/// <summary>Executes another command on behalf of an account. The account's permissions are checked when the entry is applied.</summary>
 /// <remarks>
 /// <code>
 ///  0  kind 19, format 1, flags 0, 0

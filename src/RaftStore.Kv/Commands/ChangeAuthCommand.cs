@@ -77,7 +77,7 @@ internal readonly ref struct ChangeAuthCommand : ICommand<ChangeAuthCommand>
 
     private AuthId[] Removals { get; }
 
-    /// <remarks>An operator must be able to revoke permissions while disks are full. This is safe because the number of records is limited.</remarks>
+    /// <remarks>An operator must be able to revoke permissions while disks are full. Allowing this is safe, because the number of records is limited.</remarks>
     static bool ICommand<ChangeAuthCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
 
     static string? ICommand<ChangeAuthCommand>.Read(ReadOnlySpan<byte> bytes, out ChangeAuthCommand command)

@@ -1,6 +1,6 @@
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Helpers for the parts that the command layouts in <c>COMMANDS.md</c> share.</summary>
+/// <summary>Helpers for the common parts of the command layouts in <c>COMMANDS.md</c>.</summary>
 internal static class CommandLayout
 {
     /// <summary>The format number. So far, every kind of command has only this format.</summary>

@@ -108,7 +108,7 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
         KeyRange range = Range;
         long count = state.Versions.Count(range, ChangeId.Latest);
 
-        // A transaction was checked against this limit before it began. Do not check again, because its own puts may have added keys.
+        // Transactions are checked against this limit up front. Do not check again, because the transaction's puts may have added keys.
         if (!entry.HasCheckedQuota && count > state.Limits.MaxRangeKeys)
         {
             return entry.Unchanged(KvStatus.RangeTooLarge);

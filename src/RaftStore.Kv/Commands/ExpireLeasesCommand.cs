@@ -6,8 +6,8 @@ using RaftStore.Kv.Tables;
 namespace RaftStore.Kv.Commands;
 
 /// <summary>Revokes expired leases and deletes their keys in one revision. Also evicts old idempotency results. Only the leader proposes it.</summary>
-/// <param name="Term">The leader's term. The first such command of a term only extends all leases, because clients could not renew them while there was no
-/// leader. This rule also stops an old leader from expiring leases after a pause.</param>
+/// <param name="Term">The leader's term. The first command of each term expires nothing. Instead it extends all leases, because clients could not renew them
+/// while there was no leader. This rule also stops an old leader from expiring leases after a pause.</param>
 /// <param name="Work">Stop after about this many leases and keys; from 1 to <see cref="MaxWork"/>.</param>
 /// <remarks>
 /// <code>
@@ -81,7 +81,7 @@ public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireL
         int done = 0;
         while (done < work && state.Leases.TryFindExpired(state.ClusterTimeMs, out KvLease? ended))
         {
-            // Reordering the expiry queue must not count as work, because a node that has loaded a snapshot skips that step.
+            // Requeuing a lease must not count as work, or nodes would diverge: a node that has loaded a snapshot skips the requeuing.
             if (ended is not null)
             {
                 done += 1 + ended.KeySet.Count;

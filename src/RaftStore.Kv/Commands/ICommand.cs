@@ -34,8 +34,8 @@ internal interface ICommand<TSelf>
     /// <summary>Returns the same error as <see cref="Read"/>. A command overrides this method if it has a cheaper check.</summary>
     static virtual string? Check(ReadOnlySpan<byte> bytes) => TSelf.Read(bytes, out _);
 
-    /// <summary>Whether a caller may send the command. The check covers all data in the result, and all branches, even those not taken.</summary>
-    /// <param name="permissions">The caller's permissions. The method is not called if they are unrestricted.</param>
+    /// <summary>Whether a caller may send the command. The check covers all data in the result, and both branches of a transaction.</summary>
+    /// <param name="permissions">The caller's permissions. This method is skipped for an unrestricted caller.</param>
     /// <param name="state">The state to be changed. Null before the command is in the log; checks that depend on the state then pass.</param>
     bool IsAllowed(AccountPermissions permissions, KvState? state);
 

@@ -89,7 +89,7 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
         long forgottenMs = state.ClusterTimeMs - RememberedMs;
         state.Results.ForgetUpTo(forgottenMs);
 
-        // Look up the result before checking the session. If the result has expired, the lookup evicts it and settles its session key.
+        // Look up the result before checking the session. The lookup evicts an expired result, and marks the key as settled in its session.
         IdempotencyKey key = new(state.Rules >= RulesVersion.V2 ? state.Account : 0, Key);
         RememberedResult? found = state.Results.Find(key, forgottenMs);
         if (found is null && key.Account != 0 && state.Results.Find(key with { Account = 0 }, forgottenMs) is { } old && old.Digest == digest)
@@ -118,7 +118,7 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
         return entry.Result;
     }
 
-    /// <summary>Renews the key's session. False if the session has ended, belongs to another account, or has settled the key.</summary>
+    /// <summary>Renews the key's session. False if the session has ended or belongs to another account, or if the key is already settled.</summary>
     private static bool IsOpen(KvState state, AccountPermissions permissions, long account, SessionKey key, long acknowledged)
     {
         if (state.Leases.Find(key.Session) is not { IsSingleKey: false } session || (session.Owner != 0 && session.Owner != state.Account))

@@ -2,7 +2,7 @@ using RaftStore.Kv.Mvcc;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Limits the range items that one result holds inline. Results must stay small, because every node computes them and may forward or store them. For a
+/// <summary>Limits the range items returned inline in a result. Results must stay small, because every node computes them and may forward or store them. For a
 /// larger range, the result holds only the query (<see cref="KvResult.Deferred"/>), and the responding node runs that query on its own history.</summary>
 /// <param name="Keys">Maximum number of live keys to scan.</param>
 /// <param name="Bytes">How many bytes the items may take in the result.</param>
@@ -11,13 +11,13 @@ internal record struct InlineBudget(long Keys, long Bytes)
     /// <summary>The default budget. Reading this much takes under a millisecond, and the items are small enough to keep in a queued response.</summary>
     internal static readonly InlineBudget Default = new(1000, 64 << 10);
 
-    /// <summary>The budget before rules version 3. Those rules refuse a range that is too large instead of deferring the read.</summary>
+    /// <summary>The budget before rules version 3. Older rules never defer a read; they reject a range that is too large.</summary>
     internal static readonly InlineBudget Unlimited = new(long.MaxValue, long.MaxValue);
 
     /// <summary>Reads a range and charges its cost to the budget. Whether the read is deferred depends only on the replicated state.</summary>
     /// <param name="asOf">The present state.</param>
     /// <param name="last">The last change in that state. A deferred read refers to this change.</param>
-    /// <returns>A result as <see cref="ReadRangeCommand"/> describes it.</returns>
+    /// <returns>The result; see <see cref="ReadRangeCommand"/> for its fields.</returns>
     internal KvResult Read(VersionStore store, in RangeQuery query, ChangeId asOf, ChangeId last)
     {
         long revision = last.Revision;

@@ -14,8 +14,8 @@ public static class KvCommand
     /// <returns>Null if <see cref="Store.KvStore.Apply"/> can execute it.</returns>
     public static string? Check(ReadOnlySpan<byte> command) => CommandList.Check(command);
 
-    /// <summary>Validates a command that another node forwarded. A malformed command is rejected because it would stop every node once committed. Commands that
-    /// clients may not send are also rejected.</summary>
+    /// <summary>Validates a command that another node forwarded. A malformed command must be rejected here, because committing it would stop every node.
+    /// Commands that clients may not send are also rejected.</summary>
     /// <returns>The error, or null if the command may be proposed.</returns>
     public static string? CheckRequest(ReadOnlySpan<byte> command) =>
         Check(command) ?? (CommandList.Find(command)!.IsRequest ? null : FormattableString.Invariant($"command kind {command[0]} cannot come from a client"));

@@ -5,7 +5,7 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>The lease that a put gives its key: none, the key's current lease, an existing lease, or a new lease for this key alone.</summary>
+/// <summary>The lease that a put attaches its key to: none, the key's current lease, an existing lease, or a new lease for this key alone.</summary>
 public readonly record struct PutLease
 {
     /// <summary>No lease. The key is detached from its current lease, if any.</summary>
@@ -48,8 +48,8 @@ public readonly record struct PutLease
     /// <summary>True if the key moves to an existing lease.</summary>
     internal bool IsMove(VersionedKey was) => Kind == PutLeaseKind.Existing && was.Live?.Stamp.Lease != Number;
 
-    /// <summary>Whether the caller may attach a key to this lease. This requires permission to renew the lease. Otherwise a caller could block renewals by
-    /// attaching a key that the lease's users may not write.</summary>
+    /// <summary>Whether the caller may attach a key to this lease. This requires permission to renew the lease. Renewing needs write access to all attached
+    /// keys, so an unauthorized caller could otherwise block renewals by attaching its own key.</summary>
     internal bool IsAllowed(AccountPermissions permissions, KvState state) =>
         Kind != PutLeaseKind.Existing || state.MayControlLease(Number, permissions);
 

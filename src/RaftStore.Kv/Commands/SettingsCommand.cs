@@ -76,7 +76,7 @@ public readonly ref struct SettingsCommand : ICommand<SettingsCommand>, IKvComma
 
     static string? ICommand<SettingsCommand>.Read(ReadOnlySpan<byte> bytes, out SettingsCommand command) => Read(bytes, out command);
 
-    /// <remarks>The leader changes automatic settings anonymously. No API lets a client change an automatic setting.</remarks>
+    /// <remarks>Automatic settings need no permission: only the leader changes them, and no client API exposes them for writing.</remarks>
     bool ICommand<SettingsCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => permissions.Admin.HasFlag(AdminPermissions.Settings)
         || (Changes.Length == ChangeBytes && KvSetting.Find(ReadChange(Changes).Id)!.IsAutomatic);
 

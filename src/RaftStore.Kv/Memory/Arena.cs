@@ -3,8 +3,8 @@ namespace RaftStore.Kv.Memory;
 /// <summary>Log-structured memory for records of any length (Rumble, Kejriwal and Ousterhout, FAST 2014). Not thread-safe.</summary>
 /// <remarks>Records are appended to segments. A segment goes back to the operating system once all its records are free. To empty a sparse segment, the owner
 /// moves the records that <see cref="NextToMove"/> returns. This bounds fragmentation for any mix of record sizes.
-/// <para>A record is an i32 length, then the data. Freeing inverts the length. An address consists of a segment number and an offset.</para></remarks>
-/// <param name="segmentBytes">The size of a segment, at most <see cref="DefaultSegmentBytes"/>. A record above 1/8 of this gets its own segment.</param>
+/// <para>A record is an i32 length, then the data. A freed record stores ~length. An address consists of a segment number and an offset.</para></remarks>
+/// <param name="segmentBytes">The size of a segment, at most <see cref="DefaultSegmentBytes"/>. A record above 1/8 of this size gets its own segment.</param>
 internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDisposable
 {
     internal const int DefaultSegmentBytes = 1 << OffsetBits;
@@ -65,7 +65,7 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
         }
     }
 
-    /// <summary>True if freed records take more than a fraction of the live bytes, plus a few segments.</summary>
+    /// <summary>True if the freed bytes exceed a threshold: a fraction of the live bytes, plus a few segments.</summary>
     /// <param name="divisor">The fraction is 1 / divisor.</param>
     internal bool IsFragmented(int divisor) => _emptying is not null || UsedBytes - LiveBytes > (LiveBytes / divisor) + (3L * segmentBytes);
 

@@ -60,7 +60,7 @@ internal abstract class IndexNode
     /// <summary>The first or the last leaf of this subtree.</summary>
     internal LeafNode Edge(bool isFirst) => this is InnerNode inner ? inner.Children[isFirst ? 0 : ^1].Edge(isFirst) : (LeafNode)this;
 
-    /// <summary>True if every version in this subtree was superseded or deleted as of the change, so that a reader can skip the subtree.</summary>
+    /// <summary>True if this subtree has no live version at the given point in history, so a reader can skip the subtree.</summary>
     internal bool IsEmptyAsOf(ChangeId id) => LiveKeys == 0 && !ChangeId.EndOf(LastRevision).IsAfter(id);
 
     /// <summary>Recomputes <c>Versions</c> and <c>LiveKeys</c> from the node's slots or children.</summary>
@@ -123,7 +123,7 @@ internal sealed class LeafNode : IndexNode
     }
 }
 
-/// <summary>A node above the leaves. Separator i is greater than every version in child i, and at most every version in child i + 1.</summary>
+/// <summary>A node above the leaves. Versions in child i are below separator i. Versions in child i + 1 are at or above it.</summary>
 internal sealed class InnerNode : IndexNode
 {
     internal override int Count => Children.Count;
@@ -169,7 +169,7 @@ internal sealed class InnerNode : IndexNode
 /// <summary>A position in the index: before a slot, or at the end of a leaf. Valid until a slot is added or removed.</summary>
 internal readonly record struct IndexCursor(LeafNode Leaf, int Position)
 {
-    /// <summary>The equivalent position in which the end of a leaf becomes the start of the next leaf, if there is one.</summary>
+    /// <summary>The same position, but the end of a leaf is expressed as the start of the next leaf, if there is a next leaf.</summary>
     internal IndexCursor Normalized => Position == Leaf.Count && Leaf.Next is { } next ? new(next, 0) : this;
 
     /// <summary>False at the end of a leaf.</summary>

@@ -3,8 +3,8 @@ using RaftStore.Kv.Memory;
 
 namespace RaftStore.Kv.Mvcc;
 
-/// <summary>Abbreviated keys for the entries of one node: their common prefix, and the next four bytes of each key, called its head (Graefe and Larson, "B-tree
-/// indexes and CPU caches", ICDE 2001). Reading a whole key costs a cache miss, so a search does that only if the heads are equal.</summary>
+/// <summary>Abbreviated keys for one index node. The common prefix is stored once. The next four bytes of each key are the key's "head" (Graefe and Larson,
+/// "B-tree indexes and CPU caches", ICDE 2001). Reading a whole key costs a cache miss, so a search compares the heads first.</summary>
 internal struct KeyHeads()
 {
     private byte[] _prefix = [];

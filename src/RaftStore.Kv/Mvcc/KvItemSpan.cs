@@ -24,7 +24,7 @@ public readonly ref struct KvItemSpan
     /// <summary>The key's bytes, without a copy.</summary>
     public ReadOnlySpan<byte> Key => _stored[.._keyBytes];
 
-    /// <summary>The value; empty after a deletion. If it is compressed, each call allocates; <see cref="CopyValueTo"/> does not.</summary>
+    /// <summary>The value; empty after a deletion. For a compressed value, each call allocates; use <see cref="CopyValueTo"/> to avoid that.</summary>
     public ReadOnlySpan<byte> Value => KeyAndValue[_keyBytes..];
 
     /// <summary>Bytes of the value.</summary>
@@ -74,7 +74,7 @@ public readonly ref struct KvItemSpan
         }
     }
 
-    /// <summary>Compares the value with other bytes, in byte order. The work is bounded by the shorter of the two.</summary>
+    /// <summary>Compares the value with other bytes, in byte order. The cost depends only on the shorter length.</summary>
     internal int CompareValueTo(ReadOnlySpan<byte> other) =>
         _isCompressed ? ValueCompression.Compare(_stored[_keyBytes..], other) : _stored[_keyBytes..].SequenceCompareTo(other);
 

@@ -36,7 +36,7 @@ public sealed class RangeCursor
 
     private int Limit => Query.Limit == 0 ? int.MaxValue : Query.Limit;
 
-    /// <summary>Sorting buffers this many items before it discards the items beyond the limit.</summary>
+    /// <summary>The capacity of the sort buffer. When the buffer is full, the items beyond the query's limit are discarded.</summary>
     private long MaxSortedItems => (2L * Limit) + 2;
 
     /// <summary>The number of keys in the range, ignoring the query's limit and filters.</summary>

@@ -4,7 +4,7 @@ namespace RaftStore.Kv.Mvcc;
 /// <param name="isReverse">True to start with the last key.</param>
 internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asOf, bool isReverse = false)
 {
-    /// <summary>The number of keys that can be scanned in about the time of writing one version.</summary>
+    /// <summary>Scanning this many keys takes about as long as writing one version.</summary>
     internal const int KeysPerStep = 32;
 
     /// <summary>A batch also ends after this many bytes of keys and values.</summary>
@@ -40,7 +40,7 @@ internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asO
                 break;
             }
 
-            // If a subtree has no live version as of the change, skip to its last key in one step.
+            // If a subtree has no live version at this point in history, skip to its last key in one step.
             for (IndexNode? node = at.Leaf; node?.IsEmptyAsOf(asOf) == true; node = node.Parent)
             {
                 LeafNode edge = node.Edge(isFirst: isReverse);

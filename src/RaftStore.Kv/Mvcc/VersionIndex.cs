@@ -5,10 +5,10 @@ namespace RaftStore.Kv.Mvcc;
 
 /// <summary>A B+tree of all versions, ordered by key and then by <see cref="ChangeId"/>, with counts in its nodes. The tree is updated in place. Not
 /// thread-safe.</summary>
-/// <remarks>A version takes twelve bytes here; its key stays in the arena. Only the root may be an empty leaf.</remarks>
+/// <remarks>A version takes twelve bytes in the index; its key stays in the arena. Only the root may be an empty leaf.</remarks>
 internal sealed class VersionIndex(Arena arena)
 {
-    /// <summary>A node with fewer entries than this is merged with a neighbour, if the merged node still has this many free slots.</summary>
+    /// <summary>A node with fewer entries than this is merged with a neighbour. The merge must leave at least this many slots free.</summary>
     private const int MinCount = IndexNode.Capacity / 4;
 
     /// <summary>How many slots <see cref="SeekFrom"/> tries before it searches from the root.</summary>
@@ -296,7 +296,7 @@ internal sealed class VersionIndex(Arena arena)
             leaf.Next?.Previous = leaf.Previous;
             _leaves--;
 
-            // A caller may still hold the leaf as a hint.
+            // Empty the leaf, because a caller may still hold it as a search hint.
             leaf.Splice(0, leaf.Count);
         }
 

@@ -17,7 +17,7 @@ internal readonly record struct VersionedKey(IndexCursor After, KeyVersion? Newe
 
 /// <summary>The storage engine: all versions of all keys, in an arena, with an index by key and a log by revision (ADR 29).</summary>
 /// <remarks>One thread writes, holding <see cref="StoreLock.Write"/>. Other threads read a complete revision under <see cref="EnterRead"/>, and skip newer
-/// versions. The layout is not replicated. Besides the versions of the replicated state, the store holds dropped versions until they are reclaimed.</remarks>
+/// versions. The layout is not replicated. Dropped versions leave the replicated state, but stay in memory until they are reclaimed.</remarks>
 internal sealed class VersionStore : IDisposable
 {
     /// <summary>How many keys or events a reader examines before it releases the lock.</summary>
@@ -77,7 +77,7 @@ internal sealed class VersionStore : IDisposable
     /// <param name="likelyLeaf">A hint, which may be any current or former node of the index; see <see cref="VersionIndex.FindLeaves"/>.</param>
     internal VersionedKey Find(ReadOnlySpan<byte> key, IndexNode? likelyLeaf = null)
     {
-        // A position between two slots of a leaf is correct even if the leaf was only a guess.
+        // The leaf is only a hint. But if the key falls between two of its slots, the leaf must be the right one.
         IndexCursor after = likelyLeaf is LeafNode { Count: > 1 } leaf && Index.SeekIn(leaf, key, ChangeId.Latest) is { Position: > 0, HasSlot: true } inside
             ? inside : Index.Seek(key, ChangeId.Latest);
         return new VersionedKey(after, VersionBefore(after, key));
@@ -115,7 +115,7 @@ internal sealed class VersionStore : IDisposable
     }
 
     /// <summary>The position of the first event after a change.</summary>
-    /// <param name="key">Breaks ties: events with exactly this id are skipped up to and including this key. If empty, all of them are skipped.</param>
+    /// <param name="key">Breaks ties among events with the same id: only larger keys count as later. If the key is empty, all such events are skipped.</param>
     internal long FindEventAfter(ChangeId id, ReadOnlySpan<byte> key = default)
     {
         long low = Events.Start;
@@ -131,8 +131,8 @@ internal sealed class VersionStore : IDisposable
     }
 
     /// <summary>Counts the keys in a range at the given point in history. This method takes the read lock itself.</summary>
-    /// <remarks>The index counts the keys that exist now, and the method adjusts that count by the events since the change. If those events outnumber the
-    /// versions in the range, the method scans the range instead.</remarks>
+    /// <remarks>The method takes the current key count from the index, and corrects it for all later events. If there are more such events than versions in the
+    /// range, the method scans the range instead.</remarks>
     internal long Count(in KeyRange range, ChangeId asOf)
     {
         long count, first, position;
@@ -283,7 +283,7 @@ internal sealed class VersionStore : IDisposable
         _arena.Free(slot.Address);
     }
 
-    /// <summary>Moves the position back to <paramref name="first"/>. Returns the net number of keys that those events added to the range.</summary>
+    /// <summary>Walks the event log back to <paramref name="first"/>. Returns the net number of keys that the visited events added to the range.</summary>
     private long CountCreated(in KeyRange range, ref long position, long first)
     {
         long created = 0;

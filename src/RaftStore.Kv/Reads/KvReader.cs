@@ -33,11 +33,11 @@ public readonly ref struct KvChangeSpan
     }
 }
 
-/// <summary>A read scope: the keys and history of one <see cref="KvView"/>. Until the reader is disposed, compaction frees nothing that the reader can read.
-/// The reader returns copies. Not thread-safe.</summary>
+/// <summary>A read scope: the keys and history of one <see cref="KvView"/>. The reader pins its versions in memory until it is disposed. The reader returns
+/// copies. Not thread-safe.</summary>
 /// <remarks>A reader that pins compacted versions for too long is expired (<see cref="ReaderKind"/>). Its methods then throw
-/// <see cref="RevisionCompactedException"/>; they never return wrong data. They throw <see cref="Auth.AccessDeniedException"/> for keys that the view's account
-/// may not read, and <see cref="ArgumentOutOfRangeException"/> for a revision that the view cannot read.</remarks>
+/// <see cref="RevisionCompactedException"/>; they never return wrong data. The methods throw <see cref="Auth.AccessDeniedException"/> for keys that the view's
+/// account may not read, and <see cref="ArgumentOutOfRangeException"/> for a revision that the view cannot read.</remarks>
 public sealed class KvReader : IDisposable
 {
     private readonly LinkedListNode<KvReader> _registration;
@@ -83,8 +83,8 @@ public sealed class KvReader : IDisposable
         return found.Version > 0;
     }
 
-    /// <summary>If the key no longer existed at <paramref name="revision"/>, returns the revision that deleted it. The key's last value is at the returned
-    /// revision minus 1.</summary>
+    /// <summary>Finds the revision that deleted a key, if the key no longer existed at <paramref name="revision"/>. To get the key's last value, read the
+    /// returned revision minus 1.</summary>
     /// <returns>0 if the key existed then, or has no earlier version that can be read.</returns>
     public long DeletedRevision(ReadOnlySpan<byte> key, long revision)
     {
@@ -140,8 +140,8 @@ public sealed class KvReader : IDisposable
         return true;
     }
 
-    /// <summary>Opens a reader of the same view that keeps only the changes after a revision in memory, or from <see cref="FirstChange"/> if that is later.
-    /// Use the new reader only to list changes.</summary>
+    /// <summary>Opens another reader of the same view, to be used only for listing changes. The new reader pins only the changes after the given revision, and
+    /// none before <see cref="FirstChange"/>.</summary>
     public KvReader KeepChangesAfter(long revision) => new(View, Kind, Math.Max(FirstChange, revision + 1));
 
     /// <summary>Every key, ordered by mod revision. The keys are copied and sorted once; the values are read during enumeration.</summary>
@@ -161,7 +161,7 @@ public sealed class KvReader : IDisposable
         }
     }
 
-    /// <summary>Writes the whole state with its history, without checking permissions. Equal states give the same order.</summary>
+    /// <summary>Writes the whole state with its history, without checking permissions. The order of the output depends only on the state.</summary>
     /// <param name="progress">Called from time to time with the bytes written so far, so that the caller can limit the rate.</param>
     /// <exception cref="KvInvariantException">The state in memory does not match its hash; the written bytes are useless.</exception>
     public void WriteSnapshot(IBufferWriter<byte> target, Action<long>? progress = null)

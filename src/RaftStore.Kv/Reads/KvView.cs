@@ -5,8 +5,8 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Reads;
 
-/// <summary>The store as of one applied index: its revisions, totals and tables. Immutable; any thread may hold it for as long as it likes. A view pins no key
-/// or value in memory. Keys and values are read through a <see cref="KvReader"/>.</summary>
+/// <summary>The store as of one applied index: its revisions, totals and tables. A view is immutable, and any thread may keep it indefinitely. A view pins no
+/// key or value in memory. Keys and values are read through a <see cref="KvReader"/>.</summary>
 public sealed class KvView
 {
     internal KvView(KvState state, ReaderRegistry readers, StateHash[] recordedHashes)
@@ -30,11 +30,11 @@ public sealed class KvView
     /// <summary>False until the first compaction. A compaction at revision 0 also counts.</summary>
     public bool IsCompacted => CompactedRevision > 0 || Table<CompactionView>().Count > 0;
 
-    /// <summary>The oldest revision from which all changes can be listed. Usually this is <see cref="CompactedRevision"/>. It is one higher if the compacted
-    /// revision's own changes are gone. That happens if they replaced many megabytes, or if this node has since loaded a snapshot.</summary>
+    /// <summary>The oldest revision from which all changes can be listed. Usually this is <see cref="CompactedRevision"/>. The value is one higher if the
+    /// compacted revision's changes were discarded. That happens if they overwrote many megabytes, or if this node has since loaded a snapshot.</summary>
     public long WatchableRevision => Math.Max(CompactedRevision, FirstChange);
 
-    /// <summary>The oldest revision whose changes this view still has. A compaction drops old changes little by little, so this revision may be below
+    /// <summary>The oldest revision whose changes this view still has. A compaction drops old changes gradually, so this revision may be below
     /// <see cref="WatchableRevision"/>.</summary>
     public long FirstChange => Summary.DroppedRevision + (HasDroppedRevision ? 0 : 1);
 

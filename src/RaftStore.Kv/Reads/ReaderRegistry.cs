@@ -49,7 +49,7 @@ internal sealed class ReaderRegistry
         FreeIfIdle();
     }
 
-    /// <summary>The oldest revision that any open reader needs, but no later than the given revision.</summary>
+    /// <summary>The oldest revision that any open reader needs, capped at the given revision.</summary>
     internal long OldestNeeded(long revision)
     {
         lock (Gate)
@@ -84,7 +84,7 @@ internal sealed class ReaderRegistry
         }
     }
 
-    /// <summary>Refuses new readers, and calls <paramref name="free"/> once the node's own readers end. Other readers fail at their next read.</summary>
+    /// <summary>Refuses new readers, and calls <paramref name="free"/> once all internal readers are disposed. Other readers fail at their next read.</summary>
     internal void Close(Action free)
     {
         lock (Gate)

@@ -6,8 +6,8 @@ namespace RaftStore.Kv.Snapshots;
 
 /// <summary>Builds a new store from the output of <see cref="Reads.KvReader.WriteSnapshot"/>, or only validates that output. A store that is in use is not
 /// affected. Not thread-safe.</summary>
-/// <remarks>The loader reads one part at a time. Each part gives the length of the next, and lengths above the key and value limits are rejected. Versions
-/// arrive in index order, so they are appended without a search.</remarks>
+/// <remarks>The loader reads one part at a time. Each part determines the length of the next part. Lengths above the key and value limits are rejected.
+/// Versions arrive in index order, so they are appended without a search.</remarks>
 public sealed class KvSnapshotLoader
 {
     private const string IfNewer = "If a newer version of RaftStore wrote it, start that version.";
@@ -21,7 +21,7 @@ public sealed class KvSnapshotLoader
     private int _lastKeyBytes;
     private VersionTotals _totals;
 
-    // The key's previous version, and that version's size unless it is a tombstone.
+    // The key's previous version, and that version's size (0 for a tombstone).
     private VersionStamp _previous;
     private KeyVersion? _previousVersion;
     private int _previousBytes;
@@ -108,7 +108,7 @@ public sealed class KvSnapshotLoader
             throw Invalid($"The snapshot ends before its last key, or part of it was refused.");
         }
 
-        // A loader completes only once: a second store over the same state would change objects that the first store owns.
+        // A loader can be completed only once. Otherwise two stores would share the same mutable state.
         _part = Part.Refused;
         StateSummary counted = _header with { VersionSum = _totals.HashSum };
         return counted.Matches(_totals) && counted.Hash() == _hash
@@ -235,7 +235,7 @@ public sealed class KvSnapshotLoader
     {
         _stamp = SnapshotFormat.ReadVersionHeader(_numbers, out int valueBytes);
 
-        // An event follows the version that it replaced. Only a key's first version may be older than history.
+        // A version in history must come after the version that it replaced. Only a key's first version may predate the retained history.
         bool follows = _stamp.ModRevision > _header!.DroppedRevision
             ? (_stamp.Version == 1) == (_previousBytes == 0) : _previous.ModRevision == 0 && !_stamp.IsTombstone;
         if (!follows || !_stamp.Id.IsAfter(_previous.Id) || _stamp.ModRevision > _header.Revision || _stamp.ClusterTimeMs > _header.ClusterTimeMs)

@@ -5,7 +5,7 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Snapshots;
 
-/// <summary>The bytes of a state machine snapshot. The surrounding file and its checksums belong to another project.</summary>
+/// <summary>The bytes of a state machine snapshot. RaftStore.Storage defines the enclosing file and its checksums.</summary>
 /// <remarks>
 /// Little-endian:
 /// <code>
@@ -69,7 +69,7 @@ internal static class SnapshotFormat
 
     private static ReadOnlySpan<byte> Magic => "RSKVSNAP"u8;
 
-    /// <summary>An upper bound on the bytes that a state's keys, versions and tables take in a snapshot.</summary>
+    /// <summary>An upper bound on the snapshot size of a state's keys, versions and tables.</summary>
     internal static long MaxBytesOf(KvState state) =>
         state.Totals.StoredBytes + (state.Totals.Keys * KeyHeaderBytes) + (state.Totals.Versions * VersionHeaderBytes) + state.Tables.StoredBytes;
 

@@ -22,7 +22,7 @@ internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, I
     private long _writtenBytes;
     private long _reportedBytes;
 
-    // The next batch resumes after version _after of _key. _versionsLeft of that key's versions remain; _replacedBytes is the previous version's size.
+    // Where the next batch resumes: the key, its last written version, the number of its remaining versions, and the size of the last written version.
     private byte[] _key = [];
     private ChangeId _after;
     private long _versionsLeft;
@@ -113,8 +113,8 @@ internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, I
         return false;
     }
 
-    /// <summary>Counts the versions of a key that belong in the snapshot. The first is the version that was current at the dropped revision, unless it is a
-    /// tombstone. All later versions up to the snapshot's revision follow.</summary>
+    /// <summary>Counts the versions of a key that belong in the snapshot. The snapshot includes the key's live version at the dropped revision, if any, and all
+    /// later versions up to the snapshot's revision.</summary>
     /// <returns>The position of the first such version; the position of the next key if there is none.</returns>
     private IndexCursor BeginKey(in KeyVersion oldest, IndexCursor at)
     {

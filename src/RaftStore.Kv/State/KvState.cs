@@ -4,34 +4,34 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.State;
 
-/// <summary>The replicated state, as the apply thread changes it: the versions, their history, and the sums over both. The commands themselves are implemented
-/// in <c>Commands</c>.</summary>
+/// <summary>The apply thread's mutable copy of the replicated state: the versions, their history, and their totals. The commands themselves are implemented in
+/// <c>Commands</c>.</summary>
 /// <remarks>History is a list of events in revision order, one for each version after the dropped revision. Dropping revision R makes R the oldest readable
 /// revision, and removes the versions that R replaced. R's tombstones are removed too, because from R onwards a deleted key reads like a missing key. Each node
-/// reclaims the memory later (<see cref="Store.KvStore.Reclaim"/>). This class must not depend on when that happens.
+/// reclaims the memory later (<see cref="Store.KvStore.Reclaim"/>). This class must not depend on when memory is reclaimed.
 /// <para>A compaction request only advances the compacted revision. The revisions between the dropped and the compacted revision are the backlog. No view can
 /// read the backlog, but it counts towards the state's hash and size until it is dropped.</para>
-/// <para>Each entry drops a share of the events that <see cref="MayDrop"/> allows. The share is the number of events that the entry created, plus
-/// <see cref="SpareTrims"/>, plus <see cref="TrimsPerMs"/> per millisecond of cluster time since the previous entry. A large backlog thus shrinks gradually,
-/// leaving most of the apply thread's time for writes. Revisions are dropped whole. If that exceeds the share, later entries drop fewer events. Since rules
-/// version 3, an entry also drops enough history to fit its own writes.</para>
+/// <para>Each entry drops a limited number of events, called its share; <see cref="MayDrop"/> decides which events are eligible. The share is the number of
+/// events that the entry created, plus <see cref="SpareTrims"/>, plus <see cref="TrimsPerMs"/> per millisecond of cluster time since the previous entry. A
+/// large backlog thus shrinks gradually, leaving most of the apply thread's time for writes. Revisions are dropped whole. If a revision exceeds the share,
+/// later entries drop fewer events. Since rules version 3, an entry also drops enough history to fit its own writes.</para>
 /// </remarks>
 #pragma warning disable CA1001 // KvStore disposes of the versions, once their readers have ended.
 internal sealed class KvState
 #pragma warning restore CA1001
 {
-    /// <summary>How many events each entry drops beyond the number it created, so that history shrinks even if time stands still. The value 1 is enough, and a
-    /// batch of a thousand entries then drops at most a thousand extra events.</summary>
+    /// <summary>How many more events an entry may drop than it creates. This lets history shrink even if cluster time does not advance. With the value 1, a
+    /// batch of a thousand entries drops at most a thousand extra events.</summary>
     internal const int SpareTrims = 1;
 
-    /// <summary>How many events are dropped per millisecond of cluster time. At 1 to 4 µs each, that is up to a tenth of the apply thread.</summary>
+    /// <summary>How many events are dropped per millisecond of cluster time. At 1 to 4 µs each, this takes up to a tenth of the apply thread's time.</summary>
     internal const int TrimsPerMs = 32;
 
-    /// <summary>An entry drops events in proportion to the time since the previous entry, capped at this many milliseconds. With <see cref="TrimsPerMs"/> that
-    /// is a thousand events, a few milliseconds of work.</summary>
+    /// <summary>An entry drops events in proportion to the time since the previous entry. That time is capped at this many milliseconds. With
+    /// <see cref="TrimsPerMs"/>, the cap equals about a thousand events, or a few milliseconds of work.</summary>
     internal const int TrimWindowMs = 32;
 
-    /// <summary>Since rules version 3, dropping an event costs this many units of the share. A key's creation frees nothing, so it costs 1.</summary>
+    /// <summary>Since rules version 3, dropping an event costs this many units of the share. Dropping a create event frees nothing, so it costs 1.</summary>
     private const int PartsPerTrim = 16;
 
     private VersionTotals _totals;
@@ -143,13 +143,13 @@ internal sealed class KvState
     /// <summary>The id of the latest change. A read as of this id sees the current state.</summary>
     internal ChangeId LastChange => _hasRevision ? new ChangeId(Revision, _changes - 1) : ChangeId.EndOf(Revision);
 
-    /// <summary>What must happen before history gets shorter.</summary>
+    /// <summary>The condition that automatic compaction is waiting for.</summary>
     internal CompactionBlocker CompactionBlocker => OldestEvent is not { } oldest ? CompactionBlocker.Nothing
         : MayDrop(oldest) ? CompactionBlocker.Entries
         : Revision - oldest.ModRevision >= Limits.MinHistoryRevisions && Limits.HistoryAgeMs != KvLimits.None ? CompactionBlocker.Time
         : CompactionBlocker.Nothing;
 
-    /// <summary>Cluster time until the oldest event is old enough to drop, in milliseconds; 0 if it already is, or if there is none.</summary>
+    /// <summary>Cluster time until the oldest event is old enough to drop, in milliseconds; 0 if no wait is needed or history is empty.</summary>
     internal long HistoryAgeLeftMs => OldestEvent is { } oldest ? Math.Max(0, oldest.Stamp.ClusterTimeMs + Limits.HistoryAgeMs - ClusterTimeMs) : 0;
 
     private bool IsV3 => Rules >= RulesVersion.V3;
@@ -242,7 +242,7 @@ internal sealed class KvState
         Leases.Move(tombstone.Key, was.Newest!.Value.Stamp.Lease, 0);
     }
 
-    /// <summary>Removes a lease's lock claim, if any. If the lock passes to the next claim, the entry's revision becomes that claim's token.</summary>
+    /// <summary>Removes a lease's lock claim, if any. If the lock passes to a waiter, the entry's revision is the waiter's fencing token.</summary>
     internal void EndLockClaim(long lease)
     {
         if (Locks.Remove(lease) is { } next)
@@ -288,7 +288,7 @@ internal sealed class KvState
             Steps++;
         }
 
-        // Events that were dropped beyond the share must not delay the next compaction for long.
+        // Cap the debt, so that one large drop does not delay the next compaction for long.
         OwedTrims = Math.Clamp(-_share, 0, IsV3 ? 1000L * TrimsPerMs * PartsPerTrim : long.MaxValue);
         return true;
     }
@@ -347,7 +347,7 @@ internal sealed class KvState
         || (Revision - oldest.ModRevision >= Limits.MinHistoryRevisions
             && (ClusterTimeMs - oldest.Stamp.ClusterTimeMs >= Limits.HistoryAgeMs || HistoryBytes > Limits.MaxHistoryBytes));
 
-    // The event's revision has just been dropped, so the version that the event replaced leaves the state.
+    // The event's revision has just been dropped, so remove the version that the event replaced.
     private void DropSuperseded(in KeyVersion version)
     {
         if (version.Version == 1)

@@ -12,7 +12,7 @@ internal sealed record StateSummary
     /// <summary>The oldest readable revision.</summary>
     internal required long CompactedRevision { get; init; }
 
-    /// <summary>Up to this revision, all versions that can no longer be read have been dropped.</summary>
+    /// <summary>History has been dropped up to this revision.</summary>
     internal required long DroppedRevision { get; init; }
 
     /// <summary>How many events earlier entries have dropped beyond their share. The next entry may drop that many fewer.</summary>

@@ -5,7 +5,7 @@ namespace RaftStore.Kv.State;
 /// <summary>Sums over a set of versions. Adding or removing a version is O(1), and the order does not matter.</summary>
 internal record struct VersionTotals
 {
-    // Versions that are neither live nor tombstones, and the tombstones with their keys.
+    // The number of superseded versions, the number of tombstones, and the total length of the tombstones' keys.
     private long _superseded;
     private long _tombstones;
     private long _tombstoneKeyBytes;
@@ -14,7 +14,7 @@ internal record struct VersionTotals
     /// <summary>The sum of the versions' hashes, modulo 2^128.</summary>
     internal UInt128 HashSum { get; private set; }
 
-    /// <summary>Bytes of keys and values. Each tombstone counts its key.</summary>
+    /// <summary>Bytes of keys and values, including the key of each tombstone.</summary>
     internal long StoredBytes { get; private set; }
 
     /// <summary>The number of keys that have a version, including deleted keys. The owner of this struct maintains the count.</summary>

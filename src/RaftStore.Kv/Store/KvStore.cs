@@ -7,13 +7,13 @@ using RaftStore.Kv.State;
 namespace RaftStore.Kv.Store;
 
 /// <summary>The replicated state machine. One thread applies entries; any thread can read through <see cref="OpenReader"/>.</summary>
-/// <remarks>The keys are in native memory. <see cref="Dispose"/> frees that memory at once; otherwise finalizers do.</remarks>
+/// <remarks>The keys are in native memory. <see cref="Dispose"/> frees that memory at once. Without that call, finalizers free it later.</remarks>
 public sealed class KvStore : IDisposable
 {
     /// <summary>The state hash is recorded each time the applied index is a multiple of this.</summary>
     public const int RecordedHashInterval = 1000;
 
-    /// <summary>How many recorded hashes are kept: enough for two nodes that are 15,000 entries apart to have one index in common.</summary>
+    /// <summary>How many recorded hashes are kept. Two nodes can compare hashes even if they are 15,000 entries apart.</summary>
     public const int MaxRecordedHashes = 16;
 
     /// <summary>See <see cref="CheckReaders"/>.</summary>
@@ -72,11 +72,10 @@ public sealed class KvStore : IDisposable
     /// has no hashes from before the snapshot. Thread-safe.</summary>
     public IReadOnlyList<StateHash> RecordedHashes => Current.RecordedHashes;
 
-    /// <summary>What must happen before history gets shorter. Apply thread only.</summary>
+    /// <summary>The condition that automatic compaction is waiting for. Apply thread only.</summary>
     public CompactionBlocker CompactionBlocker => _state.CompactionBlocker;
 
-    /// <summary>How much cluster time must pass before the oldest revision is old enough to drop, in milliseconds; 0 if it already is. Apply thread
-    /// only.</summary>
+    /// <summary>The cluster time until the oldest revision is old enough to drop, in milliseconds; 0 if no wait is needed. Apply thread only.</summary>
     public long HistoryAgeLeftMs => _state.HistoryAgeLeftMs;
 
     /// <summary>True if there are leases. Apply thread only.</summary>
@@ -101,7 +100,7 @@ public sealed class KvStore : IDisposable
     /// <summary>The work done since this store was created: entries applied, and versions written or dropped. Apply thread only.</summary>
     public long Steps => _state.Steps;
 
-    /// <summary>The state, for a replay of archived changes into a store that is not in use.</summary>
+    /// <summary>The mutable state. Used to replay archived changes into an offline store.</summary>
     internal KvState State => _state;
 
     /// <summary>Creates a store from a loaded snapshot. The new store's state is already published.</summary>
@@ -188,7 +187,7 @@ public sealed class KvStore : IDisposable
     }
 
     /// <summary>Opens a read scope on the latest view. Thread-safe.</summary>
-    /// <param name="continued">An open reader. If it belongs to this store, the new reader can list all changes that the old reader can.</param>
+    /// <param name="continued">An open reader to continue from. If it belongs to this store, the new reader inherits its access to older changes.</param>
     /// <returns>Null once the store is disposed.</returns>
     public KvReader? OpenReader(ReaderKind kind = ReaderKind.Client, KvReader? continued = null)
     {
@@ -238,7 +237,7 @@ public sealed class KvStore : IDisposable
     /// expires after two seconds. If memory is low, any client or backup reader expires after half a second. Thread-safe.</summary>
     public void CheckReaders(bool isMemoryShort) => _readers.Check(Current.FirstChange, isMemoryShort);
 
-    /// <summary>Frees the store's memory as soon as the node's own readers have ended. No entry may be applied after this call.</summary>
+    /// <summary>Frees the store's memory as soon as all internal readers are disposed. No entry may be applied after this call.</summary>
     public void Dispose() => _readers.Close(_state.Versions.Dispose);
 
     /// <summary>Makes everything applied since the last call visible to readers. Call it only between two entries.</summary>

@@ -108,7 +108,7 @@ public sealed class AuthView : TableView
         Hash = unchecked(sum + Hash128.Of([(ulong)revision, isEnabled ? 1UL : 0]));
     }
 
-    /// <summary>Goes up by one with each change of this table.</summary>
+    /// <summary>The table's revision, which is incremented with each change.</summary>
     public long Revision { get; }
 
     /// <summary>True if authentication is on. Otherwise every caller has all permissions.</summary>

@@ -16,7 +16,7 @@ internal sealed class CompactionTable : Table
     internal override bool TryRestore(ReadOnlySpan<byte> record) => !IsZeroCompacted && (IsZeroCompacted = record is [1]);
 }
 
-/// <summary>One record, the byte 1, if the store was compacted at revision 0. Otherwise none.</summary>
+/// <summary>Holds one record (the byte 1) if the store was compacted at revision 0, and is empty otherwise.</summary>
 internal sealed class CompactionView(bool isZeroCompacted) : TableView
 {
     internal override uint Id => 8;

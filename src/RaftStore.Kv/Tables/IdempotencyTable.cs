@@ -4,7 +4,7 @@ using System.Globalization;
 namespace RaftStore.Kv.Tables;
 
 /// <summary>The results of commands that had an idempotency key. Results are never evicted early. Instead, a full table rejects new keys.</summary>
-/// <param name="leases">Records which keys of a session are settled, meaning that their results are forgotten.</param>
+/// <param name="leases">Records which keys of a session are settled. A key is settled once its result may be discarded.</param>
 internal sealed class IdempotencyTable(LeaseTable leases) : Table
 {
     /// <summary>Maximum number of results.</summary>
@@ -36,7 +36,7 @@ internal sealed class IdempotencyTable(LeaseTable leases) : Table
     internal long ExtraBytes => _results.Count * ObjectBytes;
 
     /// <summary>True if the table accepts no more keys from this account. Anonymous callers (account 0) may fill the whole table.</summary>
-    /// <param name="quotaBytes">The store's quota. Records and their objects may each take a sixteenth of it, but at least 1 MiB.</param>
+    /// <param name="quotaBytes">The store's quota. Records may use 1/16 of the quota (at least 1 MiB), and so may their object overhead.</param>
     internal bool IsFullFor(long account, long quotaBytes = long.MaxValue)
     {
         long maxBytes = Math.Clamp(quotaBytes / 16, 1 << 20, MaxBytes);
@@ -77,7 +77,7 @@ internal sealed class IdempotencyTable(LeaseTable leases) : Table
         Count(result, 1);
     }
 
-    /// <summary>Forgets results up to this cluster time, the oldest first.</summary>
+    /// <summary>Evicts results up to this cluster time, oldest first.</summary>
     internal void ForgetUpTo(long timeMs, int maxCount = ForgottenAtOnce)
     {
         for (int i = 0; i < maxCount && OldestMs <= timeMs; i++)
@@ -86,7 +86,7 @@ internal sealed class IdempotencyTable(LeaseTable leases) : Table
         }
     }
 
-    /// <summary>Settles a session's keys up to this sequence number, and forgets their results.</summary>
+    /// <summary>Settles a session's keys up to this sequence number, and evicts their results.</summary>
     internal void Settle(long account, KvLease session, long upTo)
     {
         leases.Settle(session.Id, upTo);
@@ -116,7 +116,7 @@ internal sealed class IdempotencyTable(LeaseTable leases) : Table
 
     private void Remove(RememberedResult result)
     {
-        // By now the session's id may belong to another account.
+        // The session may have ended, and another account may have reused its lease id.
         if (SessionKey.Parse(result.Key.Text) is { } key && leases.Find(key.Session) is { } session
             && (result.Key.Account == 0 || session.Owner == 0 || session.Owner == result.Key.Account))
         {

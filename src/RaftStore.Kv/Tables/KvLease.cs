@@ -27,7 +27,7 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleK
     /// <summary>The account that granted the lease; 0 if the caller was anonymous.</summary>
     public long Owner { get; init; }
 
-    /// <summary>True if the lease was opened as a session. As in etcd, other users may revoke a lease without keys, but never a session.</summary>
+    /// <summary>True if the lease was opened as a session. Unlike an ordinary lease without keys, a session cannot be revoked by other users.</summary>
     public bool IsSession { get; init; }
 
     /// <summary>The encoding in snapshots and the state hash: 1 for a single-key lease, 2 for a session, otherwise 0.</summary>
@@ -36,7 +36,7 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleK
     /// <summary>For a lease that serves as a session: idempotency keys up to this sequence number are settled, so a late retry must not be executed.</summary>
     internal long SettledUpTo { get; init; }
 
-    /// <summary>The lease's key in the expiry queue; see <see cref="LeaseTable"/>. Not part of the replicated state.</summary>
+    /// <summary>The lease's sort time in the expiry queue; see <see cref="LeaseTable"/>. Not part of the replicated state.</summary>
     internal long QueuedExpiryMs { get; init; }
 
     /// <summary>True if a lease can have this time to live.</summary>

@@ -3,11 +3,11 @@ using System.Collections.Immutable;
 namespace RaftStore.Kv.Tables;
 
 /// <summary>All leases. A key refers to its lease, and a lease lists its keys. Snapshots store only the key's reference.</summary>
-/// <remarks>A lease ends one time to live after its last renewal. Clients cannot renew while there is no leader, so each new leader extends all leases. The
-/// table records the time of this extension, and no lease ends during the grace period that follows (<see cref="LeaseExtension"/>).
-/// <para>An extension does not rebuild the expiry queue, so a lease may be queued for a time before its real expiry, but never after. The first lease in the
-/// queue is requeued if its queued time is too early. If that time is exact, no other lease expires earlier. All nodes therefore expire the same leases in the
-/// same order, although their queues may differ.</para></remarks>
+/// <remarks>A lease expires once its TTL has passed since its last renewal. Clients cannot renew while there is no leader, so each new leader extends all
+/// leases. The table records the time of this extension, and no lease ends during the grace period that follows (<see cref="LeaseExtension"/>).
+/// <para>An extension does not rebuild the expiry queue, so a lease's queued time may be earlier than its real expiry, but never later. If the first lease's
+/// queued time is too early, the lease is requeued. Otherwise it is the next lease to expire. All nodes therefore expire the same leases in the same order,
+/// although their queues may differ.</para></remarks>
 internal sealed class LeaseTable : Table
 {
     private readonly SortedSet<(long QueuedExpiryMs, long Id)> _order = [];
@@ -209,11 +209,11 @@ internal sealed class LeaseTable : Table
     }
 }
 
-/// <summary>When the leader of a term extended all leases.</summary>
+/// <summary>Records when a new leader extended all leases.</summary>
 /// <param name="KeepsTimeLeft">False before rules version 4, where an extension restarts every lease's full time to live.</param>
 internal readonly record struct LeaseExtension(long Term, long RenewedMs, bool KeepsTimeLeft = false)
 {
-    /// <summary>How long a holder has to reconnect, in milliseconds, unless its time to live is shorter.</summary>
+    /// <summary>The grace period for lease holders to reconnect, in milliseconds. It is capped at the lease's TTL.</summary>
     internal const long GraceMs = 10_000;
 
     /// <summary>The cluster time at which a lease ends, unless it is renewed again.</summary>

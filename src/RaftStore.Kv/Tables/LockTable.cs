@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 
 namespace RaftStore.Kv.Tables;
 
-/// <summary>All locks that are held. Each is a queue of claims: the first one holds the lock, the others wait. A claim ends with its lease.</summary>
+/// <summary>All locks that are held. Each lock is a queue of claims: the holder, then the waiters. A claim ends with its lease.</summary>
 internal sealed class LockTable : Table
 {
     private readonly SortedDictionary<string, long> _leaseByOwner = new(StringComparer.Ordinal);
@@ -143,10 +143,10 @@ public sealed class LocksView : TableView
     /// <summary>The given lease's claim on a lock, or null.</summary>
     public LockClaim? Find(string name, long lease) => _locks.GetValueOrDefault(name)?.Claims.GetValueOrDefault(lease);
 
-    /// <summary>True if a claim is the next to get its lock.</summary>
+    /// <summary>True if the claim is the first waiter for its lock.</summary>
     public bool IsNext(LockClaim claim) => _locks.GetValueOrDefault(claim.Name)?.Claims.Keys.Skip(1).FirstOrDefault() == claim.Lease;
 
-    /// <summary>The claims on a lock: the first one holds it, the others wait.</summary>
+    /// <summary>The claims on a lock: first the holder, then the waiters.</summary>
     public IEnumerable<LockClaim> All(string name) => _locks.GetValueOrDefault(name)?.Claims.Values ?? [];
 
     /// <summary>The lock that a lease holds or waits for, or null.</summary>

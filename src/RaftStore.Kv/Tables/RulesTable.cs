@@ -30,7 +30,7 @@ internal sealed class RulesTable : Table
     }
 }
 
-/// <summary>One record, the version as an i32. Version 1 has no record, so state hashes from before this table existed stay valid.</summary>
+/// <summary>Holds one record: the version as an i32. Version 1 has no record, so state hashes from before this table existed stay valid.</summary>
 internal sealed class RulesView(RulesVersion version) : TableView
 {
     internal RulesVersion Version => version;

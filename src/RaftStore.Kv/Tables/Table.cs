@@ -4,8 +4,8 @@ namespace RaftStore.Kv.Tables;
 /// thread only.</summary>
 internal abstract class Table
 {
-    /// <summary>The bytes that the table's records take in a snapshot, each with <see cref="TableView.RecordHeaderBytes"/>. They count towards the quota like
-    /// keys and values. Every put reads this sum, so a table maintains it incrementally.</summary>
+    /// <summary>The size of the table's records in a snapshot, including <see cref="TableView.RecordHeaderBytes"/> per record. This size counts towards the
+    /// quota. Every put reads the size, so a table maintains it incrementally.</summary>
     internal abstract long StoredBytes { get; }
 
     /// <summary>An immutable view of the table. The same object is returned until the table changes.</summary>

@@ -8,7 +8,7 @@ public abstract class TableView
     {
     }
 
-    /// <summary>In a snapshot, each record follows its u32 length.</summary>
+    /// <summary>The size of the u32 length prefix of each record in a snapshot.</summary>
     internal const int RecordHeaderBytes = 4;
 
     /// <summary>The maximum record size: the longest result of a command, plus metadata.</summary>
@@ -17,7 +17,7 @@ public abstract class TableView
     /// <summary>Identifies the table in snapshots and in the state hash. An id is never reused for another table.</summary>
     internal abstract uint Id { get; }
 
-    /// <summary>A hash over the table's contents. A large table updates it with every change, as <see cref="State.VersionTotals"/> does.</summary>
+    /// <summary>A hash over the table's contents. A large table updates the hash incrementally, as <see cref="State.VersionTotals"/> does.</summary>
     internal abstract UInt128 Hash { get; }
 
     /// <summary>The number of records.</summary>

@@ -1,6 +1,6 @@
 namespace RaftStore.Kv.Tables;
 
-/// <summary>All tables as of one applied index. Two instances are equal if their contents are.</summary>
+/// <summary>All tables as of one applied index. Instances are compared by content.</summary>
 internal sealed class TableViews : IEquatable<TableViews>
 {
     internal TableViews(TableView[] all)
@@ -23,7 +23,7 @@ internal sealed class TableViews : IEquatable<TableViews>
     /// <summary>The views, in the order of <see cref="TableSet"/>.</summary>
     internal TableView[] All { get; }
 
-    /// <summary>The tables that are not empty. Hashes and snapshots omit empty tables, so that adding a new table changes neither.</summary>
+    /// <summary>The tables that are not empty. Hashes and snapshots omit empty tables, so adding a new kind of table keeps both compatible.</summary>
     internal IEnumerable<TableView> Filled => All.Where(table => table.Count > 0);
 
     /// <summary>A hash over the hashes of all non-empty tables.</summary>

@@ -7,7 +7,8 @@ namespace RaftStore.Node.Bootstrap;
 /// <summary>Encodes and decodes a <see cref="BootstrapStatus"/>.</summary>
 public static class BootstrapCodec
 {
-    /// <summary>Maximum message length in bytes. <see cref="MaxInitialMembers"/> members with the longest names and addresses need under half of it.</summary>
+    /// <summary>Maximum message length in bytes. A message with <see cref="MaxInitialMembers"/> members needs less than half of this limit, even with the
+    /// longest names and addresses.</summary>
     public const int MaxLengthBytes = 32 << 10;
 
     /// <summary>Maximum number of initial members. More voters would only make a cluster slower.</summary>
@@ -68,7 +69,7 @@ public static class BootstrapCodec
         };
     }
 
-    /// <summary>Decodes a status that arrived on the connection from <paramref name="sender"/>, and checks that the status names the same sender.</summary>
+    /// <summary>Decodes a status that was received from <paramref name="sender"/>, and verifies the sender name in the status.</summary>
     /// <exception cref="HandshakeException">The bytes are malformed, or the status names another node as its sender.</exception>
     public static BootstrapStatus DecodeFrom(string sender, ReadOnlySpan<byte> bytes)
     {

@@ -1,7 +1,7 @@
 namespace RaftStore.Node.Bootstrap;
 
-/// <summary>The bootstrap state of one other initial member. Each time the peer restarts, this node generates a new challenge, and trusts only messages that
-/// echo it. This filters out delayed messages from before the restart.</summary>
+/// <summary>The bootstrap state of one other initial member. Each time the peer restarts, this node generates a new challenge. Only messages that echo the
+/// challenge are trusted. This filters out delayed messages from before the restart.</summary>
 internal sealed class BootstrapPeer(Member member)
 {
     private ulong _incarnation;
@@ -16,7 +16,7 @@ internal sealed class BootstrapPeer(Member member)
     /// <summary>The peer's challenge, which this node must echo.</summary>
     public ulong Echo { get; private set; }
 
-    /// <summary>The peer's latest message that echoed the current challenge, or null.</summary>
+    /// <summary>The peer's latest verified message; null if no message has echoed the current challenge.</summary>
     public BootstrapStatus? Verified { get; private set; }
 
     /// <summary>When the peer's last message arrived, in monotonic milliseconds; -1 for never.</summary>

@@ -28,7 +28,7 @@ public sealed class BootstrapState
         _discovery = discovery;
         _identity = identity;
 
-        // A formed node still responds to initial members that were offline. A forming node continues with the list on its disk.
+        // A formed node still responds to initial members that were offline. A forming node continues with its stored member list.
         bool hasOwnList = identity is not null && (identity.State == BootstrapPhase.Formed || discovery is not null);
         _initialMembers = hasOwnList ? new Configuration(identity!.InitialMembers.Members) : configured;
         if (identity is { State: BootstrapPhase.Forming })
@@ -97,7 +97,7 @@ public sealed class BootstrapState
         }
     }
 
-    /// <summary>Call this after <see cref="BootstrapTransition.Abort"/>, once the bootstrap protocol can no longer write to disk. The list of initial members
+    /// <summary>Call this after <see cref="BootstrapTransition.Abort"/>, once the bootstrap protocol has stopped writing to disk. The list of initial members
     /// is dropped unless it is already durable.</summary>
     public void BootstrapAborted()
     {

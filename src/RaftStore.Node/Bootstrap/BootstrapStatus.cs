@@ -9,13 +9,14 @@ public sealed record BootstrapStatus
     /// <summary>The receiver's name.</summary>
     public required string To { get; init; }
 
-    /// <summary>A random number that changes each time the sender starts. It reveals restarts; a restarted sender may have lost its disk.</summary>
+    /// <summary>A random number that changes each time the sender starts. Receivers use it to detect a restart, in which the sender may have lost its
+    /// disk.</summary>
     public required ulong Incarnation { get; init; }
 
     /// <summary>Increases with every message of one <see cref="Incarnation"/>.</summary>
     public required long Sequence { get; init; }
 
-    /// <summary>The challenge that the receiver must echo; otherwise the sender does not trust the receiver's next message.</summary>
+    /// <summary>The challenge that the receiver must echo. The sender trusts only messages that echo this challenge.</summary>
     public required ulong Challenge { get; init; }
 
     /// <summary>The last challenge that the sender got from the receiver.</summary>
@@ -24,12 +25,12 @@ public sealed record BootstrapStatus
     /// <summary>The sender's initial cluster, or the members of its cluster if <see cref="IsFormed"/>.</summary>
     public required Configuration InitialMembers { get; init; }
 
-    /// <summary>The cluster that the sender is durably forming with exactly <see cref="InitialMembers"/>; none if there is no such cluster.</summary>
+    /// <summary>The cluster id that the sender has persisted for exactly these <see cref="InitialMembers"/>; none if no id is persisted.</summary>
     public required ClusterId Cluster { get; init; }
 
     /// <summary>True if the sender's cluster is formed.</summary>
     public required bool IsFormed { get; init; }
 
-    /// <summary>The initial members that the sender has verified to be alive, to have the same list, and not to be formed.</summary>
+    /// <summary>The initial members that the sender has verified. Each is alive, has the same member list, and is not formed yet.</summary>
     public required ImmutableArray<string> Met { get; init; }
 }

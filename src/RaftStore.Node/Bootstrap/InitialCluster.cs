@@ -33,10 +33,10 @@ public static class InitialCluster
         ReferenceEquals(one, other) || DescribeDifference(one, other, "this", "the other") is null;
 
     /// <summary>Describes the first difference between two lists, for an error message.</summary>
-    /// <param name="mine">The first list.</param>
-    /// <param name="theirs">The second list.</param>
-    /// <param name="me">How the message refers to the owner of <paramref name="mine"/>.</param>
-    /// <param name="them">How the message refers to the owner of <paramref name="theirs"/>.</param>
+    /// <param name="mine">The first member list.</param>
+    /// <param name="theirs">The second member list.</param>
+    /// <param name="me">The name to print for the node that has the first list.</param>
+    /// <param name="them">The name to print for the node that has the second list.</param>
     /// <returns>Null if the lists are equal.</returns>
     public static string? DescribeDifference(Configuration mine, Configuration theirs, string me, string them)
     {

@@ -6,12 +6,13 @@ namespace RaftStore.Node.Bootstrap;
 /// list. It does no I/O and reads no clock: the caller sends the probes. Thread-safe.</summary>
 /// <remarks>
 /// <para>In each round, a node probes the nodes listed in DNS, the nodes it has met before, and the nodes that have probed it. Each node responds with its
-/// <em>choice</em>: its proposed list of initial members. A node adopts the choice of a firm node if there is one, and otherwise chooses the first N known
-/// nodes by name. It becomes <em>firm</em> once all known nodes respond with the same choice, in a round that began after it made that choice. Only a firm node
-/// runs <see cref="BootstrapProtocol"/>.</para>
-/// <para><b>Why two lists cannot both bootstrap once a probe has linked them:</b> let m be firm on list L, and x on list L'. Let P(n) be the time when node n
-/// last changed its choice. Suppose m has probed x. At that time x's choice was L, so P(x) is later. The probe also made m known to x, so x gets m's choice
-/// after P(x), which is after P(m). That choice is L, not L', so x cannot become firm. ADR 10 has the full argument and its limits.</para>
+/// <em>choice</em>: its proposed list of initial members. If any known node is firm, this node adopts that node's choice. Otherwise it chooses the first N
+/// known nodes by name. A node becomes <em>firm</em> once all known nodes respond with its own choice. The round must have begun after the node made that
+/// choice. Only a firm node runs <see cref="BootstrapProtocol"/>.</para>
+/// <para><b>Why two nodes cannot bootstrap different lists once one has probed the other:</b> let m be firm on list L, and x on list L'. Let P(n) be the time
+/// when node n last changed its choice. Suppose m has probed x. At that time x's choice was L, so P(x) is later. The probe also made m known to x. So x
+/// receives m's choice after P(x), and P(x) is after P(m). That choice is L, not L', so x cannot become firm. ADR 10 has the full argument and its
+/// limits.</para>
 /// </remarks>
 public sealed class PeerDiscovery
 {
@@ -66,7 +67,7 @@ public sealed class PeerDiscovery
         }
     }
 
-    /// <summary>Makes the list this node's permanent choice. Call this once the list is recorded in the data directory.</summary>
+    /// <summary>Makes this node's choice of initial members permanent. Call this once the list is recorded in the data directory.</summary>
     public void Pin(Configuration initialMembers)
     {
         lock (_gate)
@@ -327,7 +328,7 @@ public enum DiscoveryAction
     /// <summary>Bootstrap a cluster of <see cref="DiscoveryStep.InitialMembers"/>, or continue doing so.</summary>
     Bootstrap,
 
-    /// <summary>Abort the bootstrap. If its list of initial members is already durable, call <see cref="PeerDiscovery.Pin"/>.</summary>
+    /// <summary>Abort the bootstrap. If the list of initial members is already durable, call <see cref="PeerDiscovery.Pin"/>.</summary>
     Release,
 
     /// <summary>Ask the cluster at <see cref="DiscoveryStep.Clients"/> to add this node.</summary>

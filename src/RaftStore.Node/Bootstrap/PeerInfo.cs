@@ -35,10 +35,10 @@ public sealed record PeerInfo
     /// <summary>The initial members that the node has chosen; null if the node has discovered too few nodes to choose.</summary>
     public Configuration? InitialMembers { get; init; }
 
-    /// <summary>True if the node has settled on <see cref="InitialMembers"/>, and keeps that list unless other nodes disagree.</summary>
+    /// <summary>True if the node's choice of <see cref="InitialMembers"/> is firm. A firm choice changes only if other nodes disagree.</summary>
     public bool IsFirm { get; init; }
 
-    /// <summary>The machine's IPv6 addresses if the node listens only on IPv4, or vice versa. DNS may list them, but probes to them fail.</summary>
+    /// <summary>The machine's IPv6 addresses if the node listens only on IPv4, or vice versa. DNS may list these addresses, but they are unreachable.</summary>
     public IReadOnlyList<string> UnboundAddresses { get; init; } = [];
 
     /// <summary>True if an operator has already added the probe's sender to this node's cluster, as a new or replacement learner.</summary>

@@ -8,7 +8,6 @@ internal readonly record struct Envelope(ClusterId Cluster, NodeId From, NodeId 
     /// <summary>The Raft group of the sender and the receiver. It is stored in the frame's header.</summary>
     public GroupId Group { get; init; }
 
-    /// <summary>The envelope's length in bytes.</summary>
     public const int Bytes = 24;
 
     /// <summary>Where the message's own fields start.</summary>

@@ -3,7 +3,7 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Codec;
 
-/// <summary>Encodes and decodes frames of forwarded commands and frames of their results.</summary>
+/// <summary>Encodes and decodes forwarded commands and their results.</summary>
 internal static class ForwardCodec
 {
     /// <summary>The maximum size of a frame with several commands or results, in bytes. A larger command or result gets its own frame.</summary>
@@ -28,7 +28,8 @@ internal static class ForwardCodec
         => ResultHeaderBytes + (result.Outcome == ForwardOutcome.Applied ? (int)result.Result.EncodedBytes : 0);
 
     /// <summary>Encodes commands.</summary>
-    /// <param name="traces">The spans of the sampled commands, by position in <paramref name="commands"/>. Empty unless the receiver accepts them.</param>
+    /// <param name="traces">The spans of the sampled commands, by position in <paramref name="commands"/>. Empty unless the receiver accepts trace
+    /// contexts.</param>
     public static PeerFrame Encode(
         Envelope envelope, ReadOnlySpan<ForwardedCommand> commands, ReadOnlySpan<(int Position, ActivityContext Parent)> traces = default)
     {
@@ -104,7 +105,7 @@ internal static class ForwardCodec
         return writer.Finish();
     }
 
-    /// <summary>Decodes what follows the envelope; null if it is malformed.</summary>
+    /// <summary>Decodes the message after the envelope. Returns null if the message is malformed.</summary>
     public static ForwardRequest? DecodeRequest(Envelope envelope, ref FrameReader reader)
     {
         uint count = reader.UInt32();
@@ -144,7 +145,7 @@ internal static class ForwardCodec
         return reader.IsComplete ? new ForwardRequest(envelope.From, envelope.To, envelope.Term, commands, commandBytes) { Traces = traces } : null;
     }
 
-    /// <summary>Decodes what follows the envelope; null if it is malformed.</summary>
+    /// <summary>Decodes the message after the envelope. Returns null if the message is malformed.</summary>
     public static ForwardResponse? DecodeResponse(Envelope envelope, ref FrameReader reader)
     {
         uint count = reader.UInt32();
@@ -175,7 +176,7 @@ internal static class ForwardCodec
         return reader.IsComplete ? new ForwardResponse(envelope.From, envelope.To, envelope.Term, results) { AppliedIndex = appliedIndex } : null;
     }
 
-    /// <summary>Decodes what follows the envelope; null if it is malformed.</summary>
+    /// <summary>Decodes the message after the envelope. Returns null if the message is malformed.</summary>
     public static ForwardQuery? DecodeQuery(Envelope envelope, ref FrameReader reader)
     {
         uint count = reader.UInt32();

@@ -22,7 +22,7 @@ internal static class SnapshotChunkCodec
         return writer.Finish();
     }
 
-    /// <summary>Decodes what follows the envelope.</summary>
+    /// <summary>Decodes the message after the envelope.</summary>
     public static InstallSnapshot? Decode(Envelope envelope, ref FrameReader reader)
     {
         long offset = reader.Number();

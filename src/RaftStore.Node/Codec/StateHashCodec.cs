@@ -20,7 +20,7 @@ internal static class StateHashCodec
         return writer.Finish();
     }
 
-    /// <summary>Decodes what follows the envelope; null if it is malformed.</summary>
+    /// <summary>Decodes the message after the envelope. Returns null if the message is malformed.</summary>
     public static StateHashReport? Decode(Envelope envelope, ref FrameReader reader)
     {
         long index = reader.Number(1);

@@ -7,7 +7,7 @@ namespace RaftStore.Node.Codec;
 /// <summary>The serializers of all protobuf messages between nodes. They are generated at compile time from the messages' attributes. They use no reflection,
 /// so they work with Native AOT.</summary>
 /// <remarks>The other node may run a different version, so never remove a field from a message or reuse its number. The messages must be public, because the
-/// generator skips all others.</remarks>
+/// generator skips non-public types.</remarks>
 #pragma warning disable PBN9001 // These attributes may still change in a later protobuf-net. The bytes cannot: golden tests hold them.
 [ProtoModel]
 [ProtoSerializable(typeof(HandshakeRequest))]

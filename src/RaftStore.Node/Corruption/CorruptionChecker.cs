@@ -4,15 +4,15 @@ using RaftStore.Node.StateMachine;
 
 namespace RaftStore.Node.Corruption;
 
-/// <summary>Detects a corrupt state by comparing state hashes with the other members at equal applied indexes. A node that finds its own state corrupt goes
-/// into quarantine. Event loop only.</summary>
+/// <summary>Detects a corrupt state by comparing state hashes with the other members at equal applied indexes. If this node's state is corrupt, the node
+/// quarantines itself. Event loop only.</summary>
 internal sealed class CorruptionChecker(LoopContext context, Applier applier) : LoopComponent
 {
     /// <summary>How often each member reports its hash, even if the hash has not changed. Periodic reports cover lost messages, new connections and idle
     /// clusters. They cost a few dozen bytes per second per member.</summary>
     private const int ReportMs = 1000;
 
-    /// <summary>How many recent indexes to track. This is twice the number of hashes that a node records, because other members may be ahead.</summary>
+    /// <summary>How many recent indexes to track. Other members may be ahead, so the limit is twice the number of hashes that a node records.</summary>
     private const int MaxIndexes = 2 * KvStore.MaxRecordedHashes;
 
     private readonly SortedDictionary<long, HashVotes> _votes = [];
@@ -86,7 +86,7 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
         CheckForDispute(report.State.Index, votes);
     }
 
-    /// <summary>Forgets everything about the old state, because it was replaced.</summary>
+    /// <summary>Resets the checker after the node's state was replaced.</summary>
     public void Forget()
     {
         _votes.Clear();

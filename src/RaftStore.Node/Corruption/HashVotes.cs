@@ -14,8 +14,8 @@ internal sealed class HashVotes
     /// <summary>True if another member's hash differs from this node's.</summary>
     public bool IsDisputed => Own is { } own && _hashes.Values.Any(hash => hash != own);
 
-    /// <summary>Decides whether this node's state is corrupt. A hash reported by a majority of the members is taken as correct. After the timeout, a majority
-    /// of the responses is enough, if there are at least three. Without a majority, all members that disagree are quarantined.</summary>
+    /// <summary>Decides whether this node's state is corrupt. The hash that a majority of the members report counts as correct. After the timeout, a majority
+    /// of the responses is enough if at least three members responded. Without a majority, all members that disagree are quarantined.</summary>
     /// <param name="isOver">True if the timeout for responses has passed.</param>
     /// <param name="verdict">Why this node's state is corrupt; null if it is not.</param>
     /// <returns>False if it is too early to decide.</returns>

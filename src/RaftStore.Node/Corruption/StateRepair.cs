@@ -6,12 +6,13 @@ namespace RaftStore.Node.Corruption;
 
 /// <summary>Persists the quarantine mark, and replaces a quarantined node's state with the leader's. Event loop only.</summary>
 /// <remarks> Once a repair begins, nothing is applied after the current batch. The leader sends a snapshot that covers at least that batch. The snapshot
-/// replaces the state, and applying resumes. The log, term and vote are never touched, so this node keeps acknowledging and voting. The request does not use
-/// <see cref="PeerRpc"/>, because its response is a snapshot of many chunks. The request is repeated if the leader changes or no chunk arrives for a while. The
-/// mark is removed last, once the leader's snapshot is durable and loaded. A crash at any point leaves either the mark or a repaired state. </remarks>
+/// replaces the state, and applying resumes. The log, term and vote are never touched, so this node keeps acknowledging and voting. The snapshot request does
+/// not use <see cref="PeerRpc"/>, because the response has many chunks. The request is repeated if the leader changes or no chunk arrives for a while. The
+/// quarantine mark is removed last, once the leader's snapshot is durable and loaded. A crash at any point leaves either the mark or a repaired state.
+/// </remarks>
 internal sealed class StateRepair : LoopComponent
 {
-    /// <summary>If no chunk arrives for this long, the request is repeated: it may have been lost, or the leader's disk may have been full.</summary>
+    /// <summary>If no chunk arrives for this long, the request is resent. The request may have been lost, or the leader's disk may have been full.</summary>
     private const long RequestRetryMs = 5000;
 
     /// <summary>If no chunk arrives for this long, applying resumes and the repair restarts with a later snapshot.</summary>
@@ -59,7 +60,7 @@ internal sealed class StateRepair : LoopComponent
 
     private bool IsFetching => _status.Stage is RepairStage.Waiting or RepairStage.Receiving;
 
-    /// <summary>Starts a repair for an operator, unless one is in progress.</summary>
+    /// <summary>Starts a repair at an operator's request, unless a repair is already in progress.</summary>
     /// <param name="trusts">True to accept this node's state as it is, instead of copying the leader's.</param>
     /// <returns><see cref="AdminResult.Repairing"/>, or why the repair cannot start; <see cref="AdminResult.TimedOut"/> if no leader is known.</returns>
     public AdminResult Begin(bool trusts)
@@ -130,7 +131,7 @@ internal sealed class StateRepair : LoopComponent
                 return;
             }
 
-            // Repair when a snapshot is due: the log must not grow forever, but a snapshot of this state would spread the corruption.
+            // If a snapshot is due, repair instead. The log must not grow forever, but a snapshot of this state would spread the corruption.
             if (_isRequested || (_scheduler.IsDue && _context.Core.IsInContactWithLeader))
             {
                 Fetch();

@@ -26,7 +26,7 @@ public static class HandshakeRules
     /// <summary>The longest client address, in characters.</summary>
     public const int MaxClientAddressLength = 1024;
 
-    /// <summary>The longest refusal reason that is shown, in characters. The text comes from an untrusted peer.</summary>
+    /// <summary>The maximum number of characters to show from a refusal reason. The text comes from an untrusted peer.</summary>
     public const int MaxReasonLength = 1024;
 
     /// <summary>Creates the request that opens a channel to a member.</summary>
@@ -144,7 +144,7 @@ public static class HandshakeRules
         _ => throw new ArgumentOutOfRangeException(nameof(channel), channel, "Not a member's channel."),
     };
 
-    /// <summary>Refuses a node that has a valid certificate but is on no member list.</summary>
+    /// <summary>Refuses a node that has a valid certificate but is not on any member list.</summary>
     public static HandshakeResponse RefuseUnlisted(HandshakeRequest request, PeerIdentity self) => Refuse(self, HandshakeRefusal.Sender,
         $"neither {self.Name} nor any member that it reaches lists {request.SenderName}. If that node really joined while {self.Name} was away, start one of "
         + $"the older members, or restart {self.Name} with --peer-trust and the name in that node's certificate");
@@ -167,7 +167,7 @@ public static class HandshakeRules
             return Refuse(self, HandshakeRefusal.Removed, $"{request.SenderName} (id {senderId}) was removed from cluster {self.Cluster}");
         }
 
-        // An unknown sender with the right cluster id may have been added by entries that this node does not have yet.
+        // An unknown sender with the right cluster id may be a new member, because this node's log may be behind.
         Member? sender = members.Find(senderId);
         if (senderId.IsNone || senderId == self.Id || (sender is not null && !string.Equals(sender.Name, request.SenderName, StringComparison.Ordinal)))
         {
@@ -188,7 +188,7 @@ public static class HandshakeRules
         ClientAddress = self.ClientAddress,
     };
 
-    /// <summary>Creates a refusal. It reveals only this node's name, because the sender is not trusted.</summary>
+    /// <summary>Creates a refusal. The refusal reveals only this node's name, because the sender is not trusted.</summary>
     private static HandshakeResponse Refuse(PeerIdentity self, HandshakeRefusal refusal, string reason)
         => new() { Refusal = refusal, Reason = reason, Name = self.Name };
 

@@ -3,8 +3,8 @@ using RaftStore.Node.StateMachine;
 
 namespace RaftStore.Node.Jobs;
 
-/// <summary>Compacts expired history while the cluster is idle. History is dropped and cluster time advances only through log entries, so that all nodes agree.
-/// If there are no writes, the leader appends empty entries while any history remains to expire. Event loop only.</summary>
+/// <summary>Compacts expired history while the cluster is idle. Only log entries drop history and advance the cluster time, so that all nodes agree. If there
+/// are no writes, the leader appends empty entries until all history has expired. Event loop only.</summary>
 internal sealed class AutoCompactor(LoopContext context, JobProposer proposer, Applier applier) : LoopComponent
 {
     /// <summary>The interval between entries that only drop history. The amount dropped is proportional to the time since the previous entry, up to 32 ms. A
@@ -21,7 +21,7 @@ internal sealed class AutoCompactor(LoopContext context, JobProposer proposer, A
     {
         if (applier.Last.Index != _seenIndex)
         {
-            // An entry was just applied, and it dropped as much history as an empty entry would have.
+            // The entry that was just applied has already dropped history, so no empty entry is needed yet.
             _seenIndex = applier.Last.Index;
             _seenMs = context.NowMs;
             return;

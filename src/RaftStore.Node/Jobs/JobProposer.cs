@@ -3,8 +3,8 @@ using RaftStore.Node.StateMachine;
 
 namespace RaftStore.Node.Jobs;
 
-/// <summary>Proposes the commands of one background job on the leader. Only one command is pending at a time; otherwise the job would repeat a command before
-/// seeing its effect. Event loop only.</summary>
+/// <summary>Proposes the commands of one background job on the leader. Only one command is pending at a time; otherwise the job could repeat a command that is
+/// not applied yet. Event loop only.</summary>
 internal sealed class JobProposer(LoopContext context, LogState log, Applier applier)
 {
     private readonly ReadOnlyMemory<byte>[] _command = new ReadOnlyMemory<byte>[1];
@@ -16,7 +16,7 @@ internal sealed class JobProposer(LoopContext context, LogState log, Applier app
         && (_last.Term != context.Core.Term || _last.Index <= applier.Last.Index);
 
     /// <summary>Proposes a command if the job <see cref="IsFree"/> and disk and memory allow it. Otherwise the job must retry in a later iteration.</summary>
-    /// <returns>True if the command was appended. It may still be lost in a leader change; the job on the new leader then proposes it again.</returns>
+    /// <returns>True if the command was appended. A leader change may still lose the command; the new leader's job then proposes it again.</returns>
     public bool TryPropose<TCommand>(TCommand command)
         where TCommand : IKvCommand, allows ref struct
     {
@@ -30,7 +30,7 @@ internal sealed class JobProposer(LoopContext context, LogState log, Applier app
     }
 
     /// <summary>Proposes an entry without a command, which only advances the cluster time and drops history.</summary>
-    /// <param name="freesSpace">True if the entry shrinks the store, so that it may use part of the log's reserve.</param>
+    /// <param name="freesSpace">True if the entry shrinks the store. Such an entry may use part of the log's reserve.</param>
     public bool TryProposeEmpty(bool freesSpace) => IsFree && TryPropose(default, freesSpace);
 
     private bool TryPropose(ReadOnlyMemory<byte> command, bool freesSpace)

@@ -11,11 +11,11 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
     /// TTL.</summary>
     private const int TimeIntervalMs = 1000;
 
-    /// <summary>The smallest limit on how many leases and keys one entry expires. A small limit keeps other writes from stalling when thousands of leases
+    /// <summary>The base limit on the number of leases and keys that one entry expires. A small limit keeps other writes from stalling when thousands of leases
     /// expire at once.</summary>
     private const int MinWork = 16;
 
-    /// <summary>An entry's limit grows by one lease or key for every this many milliseconds that expiry is overdue, so that expiry catches up.</summary>
+    /// <summary>When expiry is overdue, the per-entry limit grows by one lease or key for each interval of this length.</summary>
     private const int OverdueMsPerWork = 8;
 
     private long _seenIndex = -1;
@@ -34,7 +34,7 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
             return;
         }
 
-        // The new entry's cluster time decides what expires. This estimate is a lower bound, because the last entry was sealed before it was applied.
+        // The new entry's cluster time decides what expires. The estimate below is a lower bound, because the last entry was sealed before it was applied.
         long idleMs = context.NowMs - _seenMs;
         long overdueMs = applier.ClusterTimeMs + idleMs - store.ExpiryMs(context.Core.Term);
         if (overdueMs >= 0 || (store.HasLeases && idleMs >= TimeIntervalMs))

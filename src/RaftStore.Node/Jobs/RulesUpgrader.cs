@@ -4,12 +4,12 @@ using RaftStore.Node.Messages;
 namespace RaftStore.Node.Jobs;
 
 /// <summary>Asks the members which <see cref="RulesVersion"/> they support. On the leader of a new cluster, it also raises the version to
-/// <see cref="NodeOptions.BootstrapRulesVersion"/>. Only an operator raises it further, because that ends the way back to an older build. Event loop
+/// <see cref="NodeOptions.BootstrapRulesVersion"/>. Only an operator raises the version further, because doing so prevents a downgrade. Event loop
 /// only.</summary>
 /// <remarks>All members, learners included, must respond in the same round. An older response proves nothing: the member may have been rolled back.</remarks>
 internal sealed class RulesUpgrader(LoopContext context, PeerRpc rpc, JobProposer proposer) : LoopComponent
 {
-    /// <summary>The interval between polls of the members. It is short, because even a new cluster starts at rules version 1.</summary>
+    /// <summary>The interval between polls of the members. The interval is short, because even a new cluster starts at rules version 1.</summary>
     private const int IntervalMs = 100;
 
     private readonly RulesVersion _target = (RulesVersion)Math.Min((int)context.Options.BootstrapRulesVersion, (int)context.Options.MaxRulesVersion);
@@ -35,7 +35,7 @@ internal sealed class RulesUpgrader(LoopContext context, PeerRpc rpc, JobPropose
 
     private void Handle(PollRulesInput input) => Poll(supported => context.Respond(input.Completion, supported));
 
-    /// <summary>Calls <paramref name="done"/> once, with the newest version of each member that responded within an election timeout.</summary>
+    /// <summary>Calls <paramref name="done"/> once, with each member's newest supported version. Members have one election timeout to respond.</summary>
     private void Poll(Action<IReadOnlyDictionary<NodeId, RulesVersion>> done)
     {
         Dictionary<NodeId, RulesVersion> supported = [];

@@ -4,11 +4,11 @@ using RaftStore.Node.Waiters;
 namespace RaftStore.Node.Loop;
 
 /// <summary>The event loop's input queue. Any thread may add inputs. The loop takes them all at once, by swapping two arrays under a short lock. Requests are
-/// limited by count and bytes, frames by bytes. Other inputs are completions of work that is already limited.</summary>
+/// limited by count and bytes, frames by bytes. Completions need no limit, because the work that causes them is already limited.</summary>
 internal sealed class InputQueue(NodeOptions options)
 {
-    /// <summary>Maximum bytes of waiting frames: eight peers with a full window of 8 MiB each. Further frames are dropped, which the protocol handles like any
-    /// loss.</summary>
+    /// <summary>Maximum bytes of waiting frames: eight peers with a full window of 8 MiB each. Further frames are dropped, and the protocol treats them as
+    /// lost.</summary>
     public const long MaxFrameBytes = 64L << 20;
 
     /// <summary>The maximum number of queued status, admin and capture requests.</summary>
@@ -86,7 +86,7 @@ internal sealed class InputQueue(NodeOptions options)
     }
 
     /// <summary>Adds forwarded writes. Writes that exceed a limit are queued with a refusal reason, and the event loop sends the refusal.</summary>
-    /// <returns>False if they were dropped because too many bytes are waiting.</returns>
+    /// <returns>False if the writes were dropped because too many bytes are waiting.</returns>
     public bool TryAdd(ForwardRequest request, int frameBytes)
     {
         lock (_gate)

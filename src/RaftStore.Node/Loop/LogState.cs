@@ -6,7 +6,7 @@ internal sealed class LogState
     /// <summary>A record's header and padding, plus the batch's own header.</summary>
     private const int RecordOverheadBytes = 128;
 
-    /// <summary>The maximum shortfall to record, so that one large value that does not fit cannot block small writes for long.</summary>
+    /// <summary>The maximum shortfall to record. Without this limit, one oversized value could block small writes for a long time.</summary>
     private const long MaxShortfallBytes = 1 << 20;
 
     /// <summary>The disk counts as nearly full once the log can grow by only this many segments. Writes need that space while a snapshot is written.</summary>
@@ -32,8 +32,8 @@ internal sealed class LogState
     /// <summary>The log's length since the last purge, in bytes.</summary>
     public long LengthBytes { get; private set; }
 
-    /// <summary>False while the disk is full. It is full if a snapshot of the state would no longer fit, or if new entries would use up the reserve and no
-    /// preallocation is pending.</summary>
+    /// <summary>False while the disk is full. Either a snapshot would no longer fit, or the log has only its reserve left and no preallocation is
+    /// pending.</summary>
     public bool HasSpace => Shortage is null && (IsPreallocating || _reservedBytes >= _reserveBytes + _shortfallBytes);
 
     /// <summary>How much disk space is missing for a snapshot of the state; null if there is enough.</summary>
@@ -54,17 +54,17 @@ internal sealed class LogState
     /// <summary>The durations of the last writes.</summary>
     public SyncLatencyWindow SyncLatencyWindow { get; } = new();
 
-    /// <summary>True while the log's thread is preallocating space. Entries that do not fit can wait for it.</summary>
+    /// <summary>True while the log's thread is preallocating space. Entries that do not fit can wait for the new space.</summary>
     public bool IsPreallocating { get; private set; }
 
     /// <summary>True if the log has space for the pending writes plus this many bytes, without using the reserve. If not, the bytes may fit once the pending
     /// writes complete.</summary>
     /// <param name="bytes">An upper bound of the log space needed.</param>
-    /// <param name="freesSpace">True for commands that let the store shrink; they may use half of the reserve.</param>
+    /// <param name="freesSpace">True for commands that shrink the store. Such commands may use half of the reserve.</param>
     public bool HasSpaceFor(long bytes, bool freesSpace = false) => Leaves(freesSpace ? _reserveBytes / 2 : _reserveBytes, bytes);
 
-    /// <summary>Returns how many of these batches fit, counting from the first. A follower may use three quarters of its reserve; a leader uses at most half.
-    /// Once the leader learns that this follower is short of space, it sends only commands that free space. Other entries may already be in flight.</summary>
+    /// <summary>Returns how many leading batches fit in the log. A follower may use three quarters of its reserve; a leader uses at most half. Once the leader
+    /// learns that this follower is short of space, the leader sends only commands that free space. Other entries may already be in flight.</summary>
     public int CountThatFits(ImmutableArray<EntryBatch> batches)
     {
         int count = 0;
@@ -108,7 +108,7 @@ internal sealed class LogState
         _writer.Enqueue(request);
     }
 
-    /// <summary>Handles the completion of a write request and of all earlier requests, and reports each to the core in order.</summary>
+    /// <summary>Handles the completion of a write request and of all earlier requests, and reports them to the core in order.</summary>
     public void Finished(in LogCompletion completion, RaftNode core)
     {
         if (completion.SyncMicroseconds > 0)
@@ -131,7 +131,7 @@ internal sealed class LogState
         }
     }
 
-    /// <summary>Polls the free space. Log completions normally report it, but there are none while the node refuses every write.</summary>
+    /// <summary>Polls the free space. Log completions normally report the free space, but they stop while the node refuses all writes.</summary>
     public void RefreshSpace() => Reserved(_writer.ReservedBytes, _writer.IsPreallocating);
 
     /// <summary>The minimum number of log bytes that a snapshot of the current state would free. Only whole segments are deleted.</summary>
@@ -150,15 +150,15 @@ internal sealed class LogState
     /// <summary>Entries after this index can be read from disk.</summary>
     public long BaseIndex => _writer.Reader.Base.Index;
 
-    /// <summary>Deletes log segments that were retained for followers and are covered by the snapshot at <paramref name="index"/>. Entries after
-    /// <paramref name="neededAfter"/> are kept.</summary>
+    /// <summary>Deletes the retained log segments that the snapshot at <paramref name="index"/> covers. Entries after <paramref name="neededAfter"/> are
+    /// kept.</summary>
     public void Release(long index, long neededAfter) => _writer.RequestPurge(index, neededAfter);
 
     /// <summary>Purges the log up to the durable snapshot at <paramref name="index"/>. Entries after <paramref name="neededAfter"/> are kept for lagging
     /// followers.</summary>
     public void Purge(long index, long neededAfter)
     {
-        // Ignore the log length that pending requests report. It may predate the purge, and would trigger another snapshot.
+        // Pending requests may report the log length from before the purge. Ignore that length, or it would trigger another snapshot.
         _purgedAfter = _newest;
         LengthBytes = 0;
         _writer.RequestPurge(index, neededAfter);

@@ -1,7 +1,7 @@
 namespace RaftStore.Node.Loop;
 
 /// <summary>One responsibility of the event loop, listed in <see cref="Runtime.LoopComponents"/>. A component overrides the methods that it needs. An iteration
-/// calls the methods in the order below, each on all components before moving to the next method. Event loop only.</summary>
+/// calls the methods in the order below. Each method runs on all components before the next method starts. Event loop only.</summary>
 internal abstract class LoopComponent
 {
     /// <summary>Registers the component's input handlers. Called once.</summary>
@@ -14,7 +14,7 @@ internal abstract class LoopComponent
     {
     }
 
-    /// <summary>Called after the inputs are handled. The component may submit proposals or requests to the core; their output is processed in the same
+    /// <summary>Called after the inputs are handled. The component may submit proposals or requests to the core; the core's output is processed in the same
     /// iteration.</summary>
     public virtual void Submit()
     {

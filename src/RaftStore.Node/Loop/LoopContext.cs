@@ -32,10 +32,10 @@ internal sealed class LoopContext
     /// <summary>Why this node is quarantined; null unless its state is known to be wrong. A quarantined node serves no data and does not lead.</summary>
     public DivergenceReport? Divergence { get; set; }
 
-    /// <summary>The snapshot that is being loaded; null if this node has a state.</summary>
+    /// <summary>The snapshot that is being loaded; null if no load is in progress.</summary>
     public SnapshotLoad? Loading { get; set; }
 
-    /// <summary>Why this node's state must not be read; <see cref="RefusalReason.None"/> if it may be.</summary>
+    /// <summary>Why reads of this node's state are refused; <see cref="RefusalReason.None"/> if reads are allowed.</summary>
     public RefusalReason StateRefusal => Loading is not null ? RefusalReason.Loading : Divergence is not null ? RefusalReason.Diverged : RefusalReason.None;
 
     /// <summary>The last damaged snapshot from another node; null if there was none.</summary>
@@ -60,10 +60,10 @@ internal sealed class LoopContext
 
     public bool IsLeader => Core.Role == RaftRole.Leader;
 
-    /// <summary>True if something listens to this node's spans.</summary>
+    /// <summary>True if this node's spans have a listener.</summary>
     public bool IsTracing => Options.Observer?.Tracing?.HasListeners() == true;
 
-    /// <summary>Continues the trace of another member's request; null if this node does not trace.</summary>
+    /// <summary>Continues the trace of another member's request; null if this node has tracing off.</summary>
     public RequestTrace? ContinueTrace(ActivityContext parent) =>
         IsTracing ? new RequestTrace(Options.Observer!.Tracing!, parent, Core.Configuration.Find(Self)?.Name) : null;
 
@@ -92,7 +92,8 @@ internal sealed class LoopContext
 
     public void ReleaseBytes(long bytes) => _releasedBytes += bytes;
 
-    /// <summary>Completes a request at the end of the iteration, after the status is published. It allocates, so use it only for rare requests.</summary>
+    /// <summary>Completes a request at the end of the iteration, after the status is published. This method allocates, so use it only for rare
+    /// requests.</summary>
     public void Respond<T>(TaskCompletionSource<T> caller, T response) => _responses.Add(() => caller.TrySetResult(response));
 
     /// <summary>Releases input queue capacity and resumes the callers whose requests have completed.</summary>

@@ -6,7 +6,7 @@ namespace RaftStore.Node.Loop;
 /// writes and snapshots have their own protocols. Event loop only.</summary>
 internal sealed class PeerRpc(LoopContext context, Func<long> microseconds) : LoopComponent
 {
-    /// <summary>Maximum number of pending requests. The requests come from callers, and the input queue has the same limit
+    /// <summary>Maximum number of pending requests. The limit matches the input queue's limit on callers' requests
     /// (<see cref="InputQueue.MaxControlRequests"/>).</summary>
     public const int MaxPending = InputQueue.MaxControlRequests;
 
@@ -19,8 +19,8 @@ internal sealed class PeerRpc(LoopContext context, Func<long> microseconds) : Lo
 
     public int Count => _pending.Count;
 
-    /// <summary>Sends a request, then calls <paramref name="callback"/> once: with the response, or with null at the deadline or when the node stops.</summary>
-    /// <returns>False if the request was certainly not sent. The callback is not called then.</returns>
+    /// <summary>Sends a request, then calls <paramref name="callback"/> once. The callback receives the response, or null on timeout or shutdown.</summary>
+    /// <returns>False if the request was certainly not sent. In that case the callback is not called.</returns>
     public bool TrySend<TResponse>(PeerRpcRequest request, long deadlineMs, Action<TResponse?> callback)
         where TResponse : PeerRpcResponse
     {
@@ -70,7 +70,7 @@ internal sealed class PeerRpc(LoopContext context, Func<long> microseconds) : Lo
     }
 
     /// <summary>Sends the response to an accepted request.</summary>
-    /// <param name="remember">False if nothing was done, so that the request counts as new if it arrives again.</param>
+    /// <param name="remember">False if the request had no effect. A duplicate is then handled as a new request.</param>
     public void Respond(PeerRpcResponse response, bool remember)
     {
         if (remember)
@@ -113,7 +113,7 @@ internal sealed class PeerRpc(LoopContext context, Func<long> microseconds) : Lo
         Call call = _pending[index];
         _pending.RemoveAt(index);
 
-        // Only a status request gets its response at once, so only it measures the round trip.
+        // Measure the round trip only for status requests, because other responses may be delayed.
         if (response is ClusterStatusResponse && context.Core.Configuration.Find(response.From) is { } peer)
         {
             context.Options.Observer?.PeerResponded(peer.Name, TimeSpan.FromMicroseconds(microseconds() - call.SentUs));

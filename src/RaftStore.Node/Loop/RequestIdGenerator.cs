@@ -1,7 +1,7 @@
 namespace RaftStore.Node.Loop;
 
-/// <summary>Generates request ids that do not repeat across restarts, so that a late response from before a restart matches no current request. An id's lower
-/// half is a counter. The upper half is random for each run, and changes when the counter overflows.</summary>
+/// <summary>Generates request ids that are unique across restarts, so that a late response cannot match a new request. An id's lower half is a counter. The
+/// upper half is random for each run, and changes when the counter overflows.</summary>
 internal sealed class RequestIdGenerator
 {
     private ulong _random;

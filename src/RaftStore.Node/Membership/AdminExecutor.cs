@@ -5,7 +5,7 @@ using RaftStore.Node.Messages;
 namespace RaftStore.Node.Membership;
 
 /// <summary>Executes admin requests from this node and from other members. The leader changes members and transfers leadership; any member repairs its own
-/// state. A change that has to wait for an earlier one is retried until its deadline. Event loop only.</summary>
+/// state. If an earlier change is in progress, a new change is retried until its deadline. Event loop only.</summary>
 internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepair repair) : LoopComponent
 {
     /// <summary>The maximum number of tasks. Further requests from other members are refused. Admin requests are rare, so a low limit is enough.</summary>
@@ -19,8 +19,8 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
     /// <summary>True if this node is responsible for the action now.</summary>
     public bool IsForThisNode(AdminAction action) => action is RepairState repairing ? repairing.Member == context.Self : context.IsLeader;
 
-    /// <summary>Executes an action, now or when it becomes possible. <paramref name="callback"/> receives the outcome, or null if nothing was done because this
-    /// node no longer leads.</summary>
+    /// <summary>Executes an action as soon as possible. <paramref name="callback"/> receives the outcome, or null if nothing was done because this node no
+    /// longer leads.</summary>
     /// <param name="isRepeated">True if the request is a retry, and the leader of an earlier term may have executed it.</param>
     public void Begin(AdminAction action, bool isRepeated, long deadlineMs, Action<AdminOutcome?> callback)
     {
@@ -246,7 +246,7 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
 /// <summary>An admin action that this node is executing. Event loop only.</summary>
 /// <param name="isRepeated">True if the request is a retry, and the leader of an earlier term may have executed it.</param>
 /// <param name="deadlineMs">When the caller stops waiting.</param>
-/// <param name="callback">Receives the outcome; null if nothing was done because this node does not lead in that term.</param>
+/// <param name="callback">Receives the outcome; null if nothing was done because this node is not the leader of the task's term.</param>
 internal sealed class AdminTask(AdminAction action, bool isRepeated, long deadlineMs, Action<AdminOutcome?> callback)
 {
     public AdminAction Action { get; } = action;
@@ -271,7 +271,6 @@ internal sealed class AdminTask(AdminAction action, bool isRepeated, long deadli
     public long Index { get; set; }
 }
 
-/// <summary>The stages of a task.</summary>
 internal enum AdminStage
 {
     /// <summary>Not started yet.</summary>

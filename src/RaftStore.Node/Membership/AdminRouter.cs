@@ -3,10 +3,10 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Membership;
 
-/// <summary>Routes local admin requests: to <see cref="AdminExecutor"/> if this node is responsible, otherwise to the leader or the member being repaired. A
+/// <summary>Routes local admin requests: to <see cref="AdminExecutor"/> if this node is responsible, otherwise to the leader or to the member under repair. A
 /// request that has to wait for a leader is retried until its deadline. Event loop only.</summary>
-/// <remarks> If the leader is lost, the change is retried with the next one. This is safe because a request is valid for only one term. Once the new leader
-/// commits its first entry, no further entry of an earlier term can commit. So the new leader either finds the change done, or starts it. </remarks>
+/// <remarks> If the leader is lost, the change is retried with the next leader. This is safe because a request is valid for only one term. Once the new leader
+/// commits its first entry, no further entry of an earlier term can commit. So either the change is already done, or the new leader starts it. </remarks>
 internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderless, PeerRpc rpc, AdminExecutor executor) : LoopComponent
 {
     /// <summary>The maximum number of pending requests. Admin requests are rare, so a low limit is enough.</summary>
@@ -79,7 +79,7 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
         }
     }
 
-    /// <summary>No request is in progress at this point, because <see cref="PeerRpc"/> and <see cref="AdminExecutor"/> stop first.</summary>
+    /// <summary>Ends the waiting requests. No request is still executing, because <see cref="PeerRpc"/> and <see cref="AdminExecutor"/> stop first.</summary>
     public override void Stop()
     {
         while (_requests.Count > 0)
@@ -101,7 +101,7 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
         }
         else if (pending.Action is RepairState repair)
         {
-            // The member gets a shorter timeout, so that it reports its progress before this node's own deadline.
+            // The member gets a shorter timeout, so that its progress report arrives before this node's deadline.
             Send(pending, repair.Member, (pending.DeadlineMs - context.NowMs) * 3 / 4);
         }
         else if (!core.Leader.IsNone && core.Term > pending.LostTerm)
@@ -184,7 +184,7 @@ internal sealed class PendingAdminRequest(AdminInput input)
 
     public long NotBeforeMs { get; set; }
 
-    /// <summary>The last term whose leader was lost before it responded to this request; 0 for none. The request is not resent in that term.</summary>
+    /// <summary>The last term in which the leader was lost before responding; 0 for none. The request is not resent in that term.</summary>
     public long LostTerm { get; set; }
 
     /// <summary>True if a former leader may have executed the request.</summary>

@@ -7,7 +7,7 @@ namespace RaftStore.Node.Membership;
 /// Event loop only.</summary>
 internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc) : LoopComponent
 {
-    /// <summary>How long to wait for the leader: two round trips on the slowest network that a cluster is likely to run on.</summary>
+    /// <summary>How long to wait for the leader: two round trips on the slowest expected network.</summary>
     private const int TimeoutMs = 500;
 
     public override void Register(InputRouter inputs)

@@ -3,10 +3,8 @@ namespace RaftStore.Node.Messages;
 /// <summary>A membership change, a leadership transfer or a repair.</summary>
 internal abstract record AdminAction;
 
-/// <summary>Changes the members.</summary>
 internal sealed record ChangeMembership(MembershipChange Change) : AdminAction;
 
-/// <summary>Transfers leadership.</summary>
 internal sealed record TransferLeadership(NodeId Target) : AdminAction;
 
 /// <summary>Repairs the state of a quarantined member. The member itself executes the repair, not the leader.</summary>

@@ -3,7 +3,7 @@ using ProtoBuf;
 
 namespace RaftStore.Node.Messages;
 
-/// <summary>Asks the leader of the sender's term to change the cluster, or a member to repair itself. Exactly one action is set.</summary>
+/// <summary>Asks the leader of the sender's term to change the cluster, or asks a member to repair itself. Exactly one action is set.</summary>
 [ProtoContract]
 public sealed record AdminRequestRecord
 {
@@ -132,7 +132,7 @@ public sealed record AdminResponseRecord
     [ProtoMember(1, DataFormat = DataFormat.FixedSize)]
     public ulong RequestId { get; init; }
 
-    /// <summary>The number of an <see cref="AdminResult"/>.</summary>
+    /// <summary>The numeric value of an <see cref="AdminResult"/>.</summary>
     [ProtoMember(2)]
     public uint Result { get; init; }
 
@@ -149,11 +149,11 @@ public sealed record AdminResponseRecord
 [ProtoContract]
 public sealed record RepairStatusRecord
 {
-    /// <summary>The number of a <see cref="RepairStage"/>.</summary>
+    /// <summary>The numeric value of a <see cref="RepairStage"/>.</summary>
     [ProtoMember(1)]
     public uint Stage { get; init; }
 
-    /// <summary>The last index of the snapshot that is being received or was received last; 0 if no snapshot has arrived yet.</summary>
+    /// <summary>The last index of the most recent incoming snapshot; 0 if no snapshot has arrived yet.</summary>
     [ProtoMember(2)]
     public long Index { get; init; }
 

@@ -6,10 +6,10 @@ internal sealed record ClusterStatusRequest(NodeId From, NodeId To, long Term, u
 /// <summary>The response to a cluster status request. The view is null if the responder is not the leader.</summary>
 internal sealed record ClusterStatusResponse(NodeId From, NodeId To, long Term, ulong Id, ClusterView? View) : PeerRpcResponse(From, To, Term, Id)
 {
-    /// <summary>True if the sender traces, and can decode <see cref="ForwardRequest.Traces"/>.</summary>
+    /// <summary>True if the sender has tracing on, and can decode <see cref="ForwardRequest.Traces"/>.</summary>
     public bool AcceptsTraces { get; init; }
 
-    /// <summary>The newest rules version that the sender supports, whether or not it leads; 0 if its build predates rules versions.</summary>
+    /// <summary>The newest rules version that the sender supports; 0 if its build predates rules versions. Followers set this field too.</summary>
     public RulesVersion MaxRulesVersion { get; init; }
 
     /// <summary>The sender's <see cref="NodeOptions.MemoryQuotaBytes"/>; 0 if it has none.</summary>

@@ -23,7 +23,7 @@ public sealed record ClusterStatusResponseRecord
     [ProtoMember(1, DataFormat = DataFormat.FixedSize)]
     public ulong RequestId { get; init; }
 
-    /// <summary>False if the responder is not the leader; the commit index and the members are not set then.</summary>
+    /// <summary>False if the responder is not the leader. In that case the commit index and the members are not set.</summary>
     [ProtoMember(2)]
     public bool IsLeader { get; init; }
 
@@ -39,11 +39,11 @@ public sealed record ClusterStatusResponseRecord
     [ProtoMember(5)]
     public int MaxRulesVersion { get; init; }
 
-    /// <summary>The largest quota that the sender has memory for, in bytes; 0 if the sender reports none.</summary>
+    /// <summary>The largest quota that fits in the sender's memory, in bytes; 0 if the sender reports none.</summary>
     [ProtoMember(6)]
     public long MemoryQuotaBytes { get; init; }
 
-    /// <summary>True if the sender traces, and can decode trace contexts in forwarded writes.</summary>
+    /// <summary>True if the sender has tracing on, and can decode trace contexts in forwarded writes.</summary>
     [ProtoMember(15)]
     public bool AcceptsTraces { get; init; }
 }
@@ -117,11 +117,11 @@ public sealed record MemberRecord
     [ProtoMember(5, DataFormat = DataFormat.FixedSize)]
     public ulong Instance { get; init; }
 
-    /// <summary>Whether the leader promotes this learner once it has caught up.</summary>
+    /// <summary>Whether the leader promotes this learner automatically after the learner has caught up.</summary>
     [ProtoMember(6)]
     public bool AutoPromote { get; init; }
 
-    /// <summary>The member that this learner replaces when it is promoted; 0 for none.</summary>
+    /// <summary>The member that this learner replaces on promotion; 0 for none.</summary>
     [ProtoMember(7)]
     public uint Replaces { get; init; }
 }

@@ -32,8 +32,8 @@ internal enum ForwardOutcome : byte
 /// <param name="TimeoutMs">How much longer the caller waits, in milliseconds.</param>
 internal readonly record struct ForwardedCommand(ulong Id, uint TimeoutMs, ReadOnlyMemory<byte> Command);
 
-/// <summary>Commands for the leader of exactly <paramref name="Term"/>. The receiver refuses the commands unless it is the leader of that term, so a late or
-/// repeated frame does no harm.</summary>
+/// <summary>Commands for the leader of exactly <paramref name="Term"/>. A leader of any other term refuses the commands, so a late or repeated frame is
+/// harmless.</summary>
 /// <param name="CommandBytes">The total length of the commands.</param>
 internal sealed record ForwardRequest(NodeId From, NodeId To, long Term, IReadOnlyList<ForwardedCommand> Commands, long CommandBytes)
     : Message(From, To, Term)
@@ -46,7 +46,7 @@ internal sealed record ForwardRequest(NodeId From, NodeId To, long Term, IReadOn
 internal readonly record struct ForwardedResult(ulong Id, ForwardOutcome Outcome, KvResult Result);
 
 /// <summary>Asks the leader of <paramref name="Term"/> for overdue responses to commands forwarded in that term. The query uses the same connection as the
-/// commands, so that it arrives after them.</summary>
+/// commands, so that it cannot overtake the commands.</summary>
 internal sealed record ForwardQuery(NodeId From, NodeId To, long Term, IReadOnlyList<ulong> Ids) : Message(From, To, Term)
 {
     /// <summary>The maximum number of ids in one query. The responses (up to 2 KiB each) must not delay heartbeats on the control channel.</summary>
@@ -56,6 +56,6 @@ internal sealed record ForwardQuery(NodeId From, NodeId To, long Term, IReadOnly
 /// <summary>The outcomes of forwarded commands.</summary>
 internal sealed record ForwardResponse(NodeId From, NodeId To, long Term, IReadOnlyList<ForwardedResult> Results) : Message(From, To, Term)
 {
-    /// <summary>The sender's applied index, which covers these commands. It is 0 (omitted) if some member may be too old to decode this field.</summary>
+    /// <summary>The sender's applied index, which covers these commands. The value is 0 (omitted) if some member may be too old to decode this field.</summary>
     public long AppliedIndex { get; init; }
 }

@@ -9,7 +9,7 @@ namespace RaftStore.Node.Messages;
 [ProtoContract]
 public sealed record HandshakeRequest
 {
-    /// <summary>The oldest version of the peer protocol that the sender supports. The highest version that both support is used.</summary>
+    /// <summary>The oldest version of the peer protocol that the sender supports. The highest version that both nodes support is used.</summary>
     [ProtoMember(1)]
     public uint MinVersion { get; init; }
 

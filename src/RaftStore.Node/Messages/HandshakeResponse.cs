@@ -39,7 +39,7 @@ public sealed record HandshakeResponse
     [ProtoMember(8)]
     public NodeStage Stage { get; init; }
 
-    /// <summary>A random number that changes each time the acceptor starts. It shows whether two responses with the same name come from the same
+    /// <summary>A random number that changes each time the acceptor starts. The number shows whether two responses with the same name come from the same
     /// process.</summary>
     [ProtoMember(9, DataFormat = DataFormat.FixedSize)]
     public ulong Incarnation { get; init; }
@@ -60,7 +60,7 @@ public sealed record HandshakeResponse
     [ProtoMember(13)]
     public ImmutableArray<InitialClusterMember> InitialMembers { get; init; } = [];
 
-    /// <summary>True if the acceptor has settled on its list of initial members, and keeps the list until other nodes disagree.</summary>
+    /// <summary>True if the acceptor's choice of initial members is firm. A firm choice changes only if other nodes disagree.</summary>
     [ProtoMember(14)]
     public bool Firm { get; init; }
 
@@ -76,7 +76,8 @@ public sealed record HandshakeResponse
     [ProtoMember(17)]
     public bool ExpectsSender { get; init; }
 
-    /// <summary>The version of the acceptor's program, such as <c>1.2.0</c>. This and the next field are set in every response except a refusal.</summary>
+    /// <summary>The version of the acceptor's program, such as <c>1.2.0</c>. The program version and the rules version are set in every response except a
+    /// refusal.</summary>
     [ProtoMember(18), DefaultValue("")]
     public string ProgramVersion { get; init; } = "";
 
@@ -120,7 +121,7 @@ public enum HandshakeRefusal
     /// <summary>The acceptor is not the node that the sender wants to reach.</summary>
     Target = 4,
 
-    /// <summary>The sender is not a member, or the member with its id has another name.</summary>
+    /// <summary>The sender is not a member, or its name does not match its member id.</summary>
     Sender = 5,
 
     /// <summary>The acceptor has not formed its cluster yet. Try again.</summary>

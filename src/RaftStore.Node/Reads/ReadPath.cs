@@ -4,12 +4,12 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Reads;
 
-/// <summary>Serves linearizable reads with ReadIndex (thesis §6.4). One ReadIndex is pending at a time. Reads that arrive meanwhile share the next one, because
-/// a read may only use a ReadIndex that was requested after it arrived. Event loop only.</summary>
+/// <summary>Serves linearizable reads with ReadIndex (thesis §6.4). One ReadIndex is pending at a time. Reads that arrive meanwhile share the next ReadIndex,
+/// because a read must not use a ReadIndex requested before its arrival. Event loop only.</summary>
 internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, Applier applier) : LoopComponent
 {
-    /// <summary>Maximum number of groups of confirmed reads that wait for this node to catch up. At the limit, a new group is merged with the previous group,
-    /// and both wait for the higher index.</summary>
+    /// <summary>The maximum number of confirmed read groups that may wait for their index to be applied. At the limit, a new group is merged with the previous
+    /// group, and both wait for the higher index.</summary>
     public const int MaxConfirmedGroups = 64;
 
     private readonly List<ConfirmedBatch> _confirmed = [];
@@ -88,7 +88,7 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
         }
     }
 
-    /// <summary>Requests the next ReadIndex if reads are waiting and none is pending.</summary>
+    /// <summary>Requests the next ReadIndex if reads are waiting and no ReadIndex is pending.</summary>
     public override void Submit()
     {
         if (context.Loading is not null)

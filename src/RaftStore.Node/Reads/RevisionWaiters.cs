@@ -3,8 +3,8 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Reads;
 
-/// <summary>Reads that wait until this node has applied a revision, sorted by revision. An iteration in which no read is due costs only one comparison, however
-/// many reads are waiting. Event loop only.</summary>
+/// <summary>Reads that wait until this node has applied a revision, sorted by revision. If no read is due, an iteration costs only one comparison, regardless
+/// of the number of reads. Event loop only.</summary>
 internal sealed class RevisionWaiters(LoopContext context)
 {
     private readonly SortedSet<ReadWaiter> _waiting = new(Comparer<ReadWaiter>.Create(
@@ -41,7 +41,7 @@ internal sealed class RevisionWaiters(LoopContext context)
         }
     }
 
-    /// <summary>Completes the reads that waited for this revision or an earlier one, because readers can see it now.</summary>
+    /// <summary>Completes the reads that are waiting for any revision up to the newly visible revision.</summary>
     public void Applied(long revision)
     {
         while (_minRevision <= revision)

@@ -5,12 +5,12 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Recovery;
 
-/// <summary>A new cluster with one member, made from the state of another cluster: from a backup, or from a surviving node after quorum loss.</summary>
+/// <summary>A new one-member cluster with the state of another cluster. The state comes from a backup, or from a surviving node after quorum loss.</summary>
 /// <remarks>The cluster gets a new id, so it rejects all members and files of the old cluster. <see cref="HistoryFork"/> chooses the first revision. All
 /// earlier revisions are compacted, so clients that hold an old revision must read the store again.</remarks>
 /// <param name="Cluster">The new cluster's id.</param>
 /// <param name="Name">The name of its only member.</param>
-/// <param name="PeerAddress">That member's peer address, host:port.</param>
+/// <param name="PeerAddress">The only member's peer address, host:port.</param>
 /// <param name="Index">The index of the new cluster's snapshot.</param>
 /// <param name="Revision">The new cluster's first revision.</param>
 public sealed record NewCluster(ClusterId Cluster, string Name, string PeerAddress, long Index, long Revision)
@@ -51,7 +51,7 @@ public sealed record NewCluster(ClusterId Cluster, string Name, string PeerAddre
 
     /// <summary>Creates the member's data directory with a snapshot of the state, an empty log and the identity. The identity is written last, so that a node
     /// refuses to start from an unfinished directory.</summary>
-    /// <param name="path">An empty directory, or one that does not exist.</param>
+    /// <param name="path">An empty directory, or a path that does not exist.</param>
     /// <param name="store">The state. This method raises its revision; do not use the store afterwards.</param>
     /// <param name="term">The term of the last entry applied to the store.</param>
     /// <exception cref="DataDirectoryException">The directory is not empty.</exception>

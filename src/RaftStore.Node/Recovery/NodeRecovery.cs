@@ -5,7 +5,7 @@ namespace RaftStore.Node.Recovery;
 
 /// <summary>The verified contents of a data directory.</summary>
 /// <param name="Start">What a <see cref="Runtime.Replica"/> needs to start.</param>
-/// <param name="Log">The open log. The code that runs the log writer must dispose of it.</param>
+/// <param name="Log">The open log. The code that runs the log writer must dispose of the log.</param>
 /// <param name="Found">What the log contained.</param>
 public sealed record RecoveredNode(NodeStart Start, WriteAheadLog Log, RecoveredLog Found);
 
@@ -47,7 +47,7 @@ public static class NodeRecovery
             throw;
         }
 
-        // An older snapshot is left over if the previous run ended while sending it to a follower.
+        // An older snapshot may remain if the previous run stopped during a transfer to a follower.
         snapshots.DeleteOlder();
         RaftInitialState initial = new()
         {

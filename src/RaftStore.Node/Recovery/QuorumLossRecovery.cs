@@ -2,8 +2,8 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Recovery;
 
-/// <summary>The state in one surviving data directory of a cluster that has permanently lost its quorum. The directory is read without starting a node or
-/// changing any file.</summary>
+/// <summary>The state of one surviving node after its cluster has permanently lost quorum. The data directory is read without starting a node or changing any
+/// file.</summary>
 public sealed record QuorumLossRecovery
 {
     /// <summary>The maximum number of entries in <see cref="Skipped"/>.</summary>
@@ -21,19 +21,19 @@ public sealed record QuorumLossRecovery
     /// <summary>The last entry in the snapshot; (0, 0) if there is none.</summary>
     public required EntryId Snapshot { get; init; }
 
-    /// <summary>The last durable entry in this node's log. Whether other nodes had later entries is unknown.</summary>
+    /// <summary>The last durable entry in this node's log. Other nodes may have had later entries.</summary>
     public required EntryId Last { get; init; }
 
     /// <summary>The last entry that this node knew to be committed. Nodes learn of commits with a delay, so later entries may be committed too.</summary>
     public required long CommitIndex { get; init; }
 
-    /// <summary>The last entry that this node is known to have applied before it stopped; 0 if unknown.</summary>
+    /// <summary>The last entry that this node certainly applied before it stopped; 0 if unknown.</summary>
     public long AppliedIndex { get; init; }
 
     /// <summary>The store's revision at <see cref="CommitIndex"/>.</summary>
     public required long CommittedRevision { get; init; }
 
-    /// <summary>Bytes of an unfinished record left by a crash; this node had not acknowledged it.</summary>
+    /// <summary>The length of an incomplete record left by a crash, in bytes. This node never acknowledged that record.</summary>
     public required long TornBytes { get; init; }
 
     /// <summary>Why this node is quarantined; null unless its state is known to be wrong.</summary>
@@ -48,7 +48,7 @@ public sealed record QuorumLossRecovery
     /// <summary>The total number of client requests among the skipped entries.</summary>
     public required long SkippedRequests { get; init; }
 
-    /// <summary>The state after applying every entry that was not skipped. This includes entries not known to be committed, because they may have been
+    /// <summary>The state after applying every entry that was not skipped. Entries beyond the commit index are included, because they may have been
     /// acknowledged.</summary>
     public required KvStore Store { get; init; }
 

@@ -2,14 +2,14 @@ using RaftStore.Node.Loop;
 
 namespace RaftStore.Node.Runtime;
 
-/// <summary>Passes ticks, log completions and messages that need a disk space check to the Raft core. All other messages reach the core directly from
+/// <summary>Feeds the Raft core with ticks, log completions, and the messages that need a disk space check. All other messages reach the core directly from
 /// <see cref="InputRouter"/>. Event loop only.</summary>
 internal sealed class CoreInputs(LoopContext context, LogState log, HeldMessages held) : LoopComponent
 {
     private readonly RaftNode _core = context.Core;
 
-    /// <summary>True if this follower's backlog of unapplied entries is over the limit and includes committed entries. If none of the backlog is committed, the
-    /// follower must accept more entries, because it may need them before it can apply anything.</summary>
+    /// <summary>True if this follower's backlog of unapplied entries is over the limit and includes committed entries. If no entry in the backlog is committed,
+    /// the follower must accept more entries, or it might never apply anything.</summary>
     private bool HasTooMuchToApply => _core.UnappliedBytes > context.Options.Raft.MaxUnappliedBytes && _core.CommitIndex > _core.AppliedIndex;
 
     public override void Register(InputRouter inputs)
@@ -64,7 +64,7 @@ internal sealed class CoreInputs(LoopContext context, LogState log, HeldMessages
     {
         if (change.Channel == PeerChannel.Bulk)
         {
-            // Report the peer as unreachable even on a reconnect, because the messages sent while it was disconnected are lost.
+            // Report the peer as unreachable even on a reconnect, because messages sent during the disconnection are lost.
             _core.PeerUnreachable(change.Peer);
         }
     }

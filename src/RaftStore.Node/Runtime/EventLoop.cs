@@ -36,7 +36,7 @@ internal sealed class EventLoop
     /// <summary>The state machine; null while a snapshot is being loaded. Any thread may read it.</summary>
     public KvStore? Store => _components.Applier.Store;
 
-    /// <summary>True if there is something to apply, so that the next iteration is due at once.</summary>
+    /// <summary>True if entries are waiting to be applied. The next iteration must then start at once.</summary>
     public bool HasWork => _components.Applier.HasWork;
 
     /// <summary>True while new reads have to wait for the next ReadIndex.</summary>

@@ -47,7 +47,7 @@ public sealed class NodeRuntime : IDisposable
     private bool _isStarted;
 
     /// <summary>Creates the threads without starting them.</summary>
-    /// <param name="onFatal">Called once, on the thread that failed. The node does nothing more, and pending requests never complete.</param>
+    /// <param name="onFatal">Called once, on the thread that failed. The node then halts, and pending requests never complete.</param>
     /// <param name="clock">The node's clock; null for a clock that runs at the machine's speed.</param>
     /// <param name="clients">Counts active client connections for <paramref name="tuning"/>; may be null.</param>
     /// <param name="tuning">Optimizations for the whole process; null for none.</param>
@@ -74,7 +74,7 @@ public sealed class NodeRuntime : IDisposable
         _logFetchThread = MakeThread("raftstore-fetch", RunLogFetches);
     }
 
-    /// <summary>How long to delay each log write, in milliseconds; 0 unless a fault is injected. Lowering it releases delayed writes at once.</summary>
+    /// <summary>How long to delay each log write, in milliseconds; 0 unless a fault is injected. Lowering the delay releases delayed writes at once.</summary>
     public int LogStallMs
     {
         get => _logStallMs;
@@ -97,8 +97,8 @@ public sealed class NodeRuntime : IDisposable
         _logFetchThread.Start();
     }
 
-    /// <summary>Estimates the number of pending requests. Stale reads complete at once and never count as pending. To account for them, the estimate is at
-    /// least a quarter of the number of active clients.</summary>
+    /// <summary>Estimates the number of pending requests. Stale reads complete at once and never count as pending. To account for stale reads, the estimate is
+    /// at least a quarter of the number of active clients.</summary>
     private int CountRequests() => Math.Max(_replica.Waiters, _clients.Take() / 4);
 
     /// <summary>Waits for pending work for at most <paramref name="timeoutMs"/>, syncs, and stops the threads.</summary>

@@ -87,7 +87,7 @@ public sealed class Replica
     public KvReader? OpenReader(ReaderKind kind = ReaderKind.Client, KvReader? continued = null) => _loop.Store?.OpenReader(kind, continued);
 
     /// <summary>Proposes a command, or forwards it to the leader. Completes when this node has applied the command, or at <paramref name="deadlineMs"/>. The
-    /// command's memory must not change until then.</summary>
+    /// command's memory must not change before the task completes.</summary>
     /// <param name="command">A command encoded by <see cref="KvCommand"/>.</param>
     /// <param name="deadlineMs">The deadline in milliseconds, on the same clock as <see cref="RunOnce"/>.</param>
     /// <param name="resumeOn">The thread on which the caller continues.</param>
@@ -148,7 +148,7 @@ public sealed class Replica
         return new ValueTask<ClusterView>(_inputs.TryAdd(input) ? input.Completion.Task : Task.FromResult(LastView()));
     }
 
-    /// <summary>Asks every member for the newest rules version that it supports. Waits for at most the minimum election timeout.</summary>
+    /// <summary>Asks every member for its newest supported rules version. Waits no longer than the minimum election timeout.</summary>
     /// <returns>The versions of the members that responded; null if the node is stopping, or if too many requests are queued.</returns>
     public ValueTask<IReadOnlyDictionary<NodeId, RulesVersion>?> PollRulesAsync()
     {
@@ -174,16 +174,17 @@ public sealed class Replica
     /// <param name="deadlineMs">The deadline in milliseconds, on the same clock as <see cref="RunOnce"/>.</param>
     public ValueTask<AdminOutcome> TransferLeadershipAsync(NodeId target, long deadlineMs) => SubmitAdminAction(new TransferLeadership(target), deadlineMs);
 
-    /// <summary>Repairs the state of a quarantined member. Completes when the member serves again, or at <paramref name="deadlineMs"/> with the progress so
-    /// far. The repair then continues by itself; call this method again to get its progress.</summary>
+    /// <summary>Repairs the state of a quarantined member. Completes when the member serves requests again. If <paramref name="deadlineMs"/> passes first,
+    /// returns the current progress. The repair then continues in the background; call this method again for an update.</summary>
     /// <param name="member">The member to repair.</param>
-    /// <param name="trusts">True to keep the member's state instead of copying the leader's. This is refused if a majority has a different state.</param>
+    /// <param name="trusts">True to keep the member's state instead of copying the leader's. The request is refused if a majority has a different
+    /// state.</param>
     /// <param name="deadlineMs">The deadline in milliseconds, on the same clock as <see cref="RunOnce"/>.</param>
     public ValueTask<AdminOutcome> RepairAsync(NodeId member, bool trusts, long deadlineMs) => SubmitAdminAction(new RepairState(member, trusts), deadlineMs);
 
     /// <summary>Decodes and validates a complete frame on the calling thread, and queues it. The node takes ownership of the frame's memory. Calls for one
     /// connection must not overlap.</summary>
-    /// <returns>Null if the frame is valid. Otherwise the error, and the connection must be closed.</returns>
+    /// <returns>The error, or null if the frame is valid. After an error, the connection must be closed.</returns>
     public string? Receive(NodeId from, PeerChannel channel, ReadOnlyMemory<byte> frame)
     {
         string? error = _decoder.TryDecode(from, channel, frame, out Message? message) ?? CheckCommands(message);
@@ -203,7 +204,7 @@ public sealed class Replica
     }
 
     /// <summary>Reports whether the process is low on memory. Call this only when the value changes. While memory is low, a leader refuses puts, including
-    /// forwarded ones (<see cref="RefusalReason.LowOnMemory"/>). A follower is not affected, because it cannot refuse committed entries.</summary>
+    /// forwarded puts (<see cref="RefusalReason.LowOnMemory"/>). A follower is not affected, because it cannot refuse committed entries.</summary>
     public void ReportMemory(bool isLow) => _inputs.AddEvent(new MemoryReport(isLow));
 
     /// <summary>Reports that a connection to a peer was opened or reopened.</summary>
@@ -215,20 +216,20 @@ public sealed class Replica
     /// <summary>Reports that the log writer has finished a request.</summary>
     public void LogCompleted(LogCompletion completion) => _inputs.AddEvent(new LogFinished(completion));
 
-    /// <summary>Refuses new requests from now on. Pending ones are still finished.</summary>
+    /// <summary>Refuses new requests from now on. Pending requests still complete.</summary>
     public void BeginShutdown() => _inputs.Close();
 
     /// <summary>Waits until there is input or the time is up. Event loop only.</summary>
     public bool WaitForInput(int timeoutMs) => _inputs.Wait(timeoutMs, forReads: !_loop.IsReadIndexPending);
 
-    /// <summary>True if entries are left to apply, so that the next iteration should not wait for input. Event loop only.</summary>
+    /// <summary>True if entries are waiting to be applied, so the next iteration should not wait for input. Event loop only.</summary>
     public bool HasWork => _loop.HasWork;
 
     /// <summary>Runs one iteration of the event loop: handles every queued input, and applies committed entries for a few milliseconds. Event loop
     /// only.</summary>
     /// <param name="nowMs">Monotonic milliseconds.</param>
-    /// <param name="clock">The clock to read again after the inputs are dequeued. Without this, a thread pause could give a lease renewal a timestamp from
-    /// before it was sent. Null if no time passes during an iteration.</param>
+    /// <param name="clock">The clock to read again after the inputs are dequeued. Otherwise, after a thread pause, a lease renewal could get a timestamp
+    /// earlier than its send time. Null if no time passes during an iteration.</param>
     /// <returns>True if there was anything to do.</returns>
     /// <exception cref="RaftInvariantException">A safety rule is broken: the node must stop (exit code 5).</exception>
     /// <exception cref="LostEntriesException">The disk has lost synced data: the node must stop (exit code 3).</exception>
@@ -283,7 +284,7 @@ public sealed class Replica
         return new ValueTask<RefusalReason>(refusal);
     }
 
-    // Background work inherits the span of the request that started it, so a span that has ended is ignored.
+    // Ignore a span that has ended, because background work inherits the span of the request that started it.
     private RequestTrace? TraceOfCaller() => _tracing?.HasListeners() == true && Activity.Current is { Recorded: true, IsStopped: false } caller
         ? new RequestTrace(_tracing, caller.Context, Status.Configuration.Find(_options.Raft.Id)?.Name) : null;
 
@@ -311,7 +312,7 @@ public sealed class Replica
         return new ClusterView(FromLeader: false, status.Leader, status.Term, status.CommitIndex, members);
     }
 
-    // Refuse an invalid command before it is proposed: once committed, it would stop every node.
+    // Refuse an invalid command before it is proposed: once committed, the command would stop every node.
     private static string? CheckCommands(Message? message)
     {
         if (message is ForwardRequest request)

@@ -4,8 +4,8 @@ using RaftStore.Node.Snapshots;
 
 namespace RaftStore.Node.Runtime;
 
-/// <summary>Publishes the node's status as one immutable record, which is replaced after each iteration that changed something. Only the event loop writes the
-/// status; any thread may read it.</summary>
+/// <summary>Publishes the node's status as one immutable record. The record is replaced after an iteration if the status has changed. Only the event loop
+/// writes the status; any thread may read it.</summary>
 internal sealed class StatusPublisher
 {
     private readonly LoopContext _context;
@@ -89,7 +89,7 @@ internal sealed class StatusPublisher
         };
     }
 
-    // Do not advertise a new leader until it has all the state that earlier leaders committed.
+    // Do not advertise a new leader until it has applied all entries of earlier terms.
     private NodeId VisibleLeader() => _context.IsLeader && !_context.Core.IsEstablishedLeader ? NodeId.None : _context.Core.Leader;
 
     private long FreshAsOfMs() => _context.Core.StalenessMs(_context.NowMs) is >= 0 and long staleness ? _context.NowMs - staleness : -1;

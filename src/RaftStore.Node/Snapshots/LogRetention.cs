@@ -8,8 +8,8 @@ internal sealed class LogRetention(LoopContext context, LogState log)
     /// <summary>How often to release the log entries that followers no longer need.</summary>
     public const long ReleaseMs = 1_000;
 
-    // For each follower, the last entry of the snapshot that it has installed. The follower continues from that entry, even if its match index is lower.
-    // NeededAfter drops removed members, so the dictionary stays small.
+    // The last entry of each follower's installed snapshot. The follower continues from that entry, even if its match index is lower. NeededAfter drops removed
+    // members, so the dictionary stays small.
     private readonly Dictionary<NodeId, long> _installed = [];
     private long _releasedAfter;
     private long _nextReleaseMs;
@@ -50,8 +50,8 @@ internal sealed class LogRetention(LoopContext context, LogState log)
         }
     }
 
-    /// <summary>The index after which followers still need the log: the slowest follower's last entry, or the last entry of the snapshot being sent to it. A
-    /// follower is ignored if the entries it needs are already purged, because it will get a snapshot anyway.</summary>
+    /// <summary>The lowest index after which a follower still needs the log. For a follower that is receiving a snapshot, the snapshot's last index counts. A
+    /// follower that needs purged entries is ignored, because it will get a snapshot anyway.</summary>
     private long NeededAfter()
     {
         long index = long.MaxValue;

@@ -3,7 +3,7 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>Decides which followers this leader sends a snapshot to; the snapshot thread does the sending. Event loop only.</summary>
+/// <summary>Decides which followers get a snapshot from this leader; the snapshot thread does the sending. Event loop only.</summary>
 internal sealed class SnapshotDispatcher(LoopContext context, LogState log, LogRetention retention, SnapshotScheduler scheduler, SnapshotWorker worker)
     : LoopComponent
 {
@@ -28,7 +28,7 @@ internal sealed class SnapshotDispatcher(LoopContext context, LogState log, LogR
         }
     }
 
-    /// <summary>Sends a follower a snapshot, because the log on disk no longer has the entries that it needs.</summary>
+    /// <summary>Sends a snapshot to a follower that needs entries that are no longer on disk.</summary>
     public void Wanted(NodeId peer) => Send(peer, Math.Max(log.BaseIndex, retention.DamagedBeforeIndex));
 
     /// <summary>Handles a member's request for this leader's state. The member retries the request if no chunk arrives; a transfer in progress then resumes at

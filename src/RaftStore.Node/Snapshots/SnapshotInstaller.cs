@@ -3,7 +3,7 @@ using RaftStore.Node.StateMachine;
 
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>Receives snapshots from another node, and replaces this node's state with each complete one. Event loop only.</summary>
+/// <summary>Receives snapshots from another node, and replaces this node's state once a snapshot is complete. Event loop only.</summary>
 internal sealed class SnapshotInstaller(
     LoopContext context,
     Applier applier,
@@ -11,8 +11,8 @@ internal sealed class SnapshotInstaller(
     SnapshotScheduler scheduler,
     SnapshotWorker worker) : LoopComponent
 {
-    /// <summary>The lowest index at which a received snapshot is useful. An older snapshot would either be behind the applied state, or be deleted at once
-    /// because this node has a newer one.</summary>
+    /// <summary>The lowest index at which a received snapshot is useful. An older snapshot is behind either the applied state or this node's newest
+    /// snapshot.</summary>
     public long MinIndex => Math.Max(applier.StartedIndex, scheduler.LatestIndex);
 
     public override void Register(InputRouter inputs)
@@ -43,8 +43,8 @@ internal sealed class SnapshotInstaller(
         }
     }
 
-    /// <summary>Replaces this node's corrupt state with the leader's snapshot, which is at least as recent as that state. The log changes only if the snapshot
-    /// is beyond the commit index.</summary>
+    /// <summary>Replaces this node's corrupt state with the leader's snapshot. The snapshot is at least as recent as the old state. The log changes only if the
+    /// snapshot is beyond the commit index.</summary>
     public void Replace(SnapshotReceived received)
     {
         SnapshotMetadata snapshot = received.Metadata;

@@ -1,7 +1,7 @@
 namespace RaftStore.Node.Snapshots;
 
 /// <summary>Write this state to a snapshot file.</summary>
-/// <param name="Reader">The state, captured in constant time. The saver disposes of it.</param>
+/// <param name="Reader">The state, captured in constant time. The saver disposes of the reader.</param>
 /// <param name="Metadata">Describes the state; the length is not known yet.</param>
 /// <param name="Space">The disk space that the snapshot takes and frees.</param>
 internal sealed record SaveJob(KvReader Reader, SnapshotMetadata Metadata, SnapshotSpace Space);
@@ -23,7 +23,7 @@ internal sealed record CancelSends;
 /// <summary>Stop sending all but the newest snapshot, to free disk space.</summary>
 internal sealed record CancelOldSends;
 
-/// <summary>Store a chunk that the core has accepted, or that belongs to the repair of a quarantined node.</summary>
+/// <summary>Store a received chunk. Either the core has accepted the chunk, or the chunk belongs to a repair.</summary>
 /// <param name="Replaces">True if the received snapshot may replace a corrupt local snapshot at the same index.</param>
 internal sealed record ReceiveJob(InstallSnapshot Chunk, bool Replaces = false);
 
@@ -45,7 +45,6 @@ internal sealed record SnapshotSaved(SnapshotMetadata Metadata);
 /// <summary>A snapshot could not be written because the disk is full.</summary>
 internal sealed record SnapshotNotSaved(SnapshotMetadata Metadata);
 
-/// <summary>A chunk is ready to be sent.</summary>
 internal sealed record ChunkReady(NodeId Peer, long Term, PeerFrame Frame, SnapshotTransfer Progress);
 
 /// <summary>Sending to a follower has ended.</summary>
@@ -74,5 +73,4 @@ internal sealed record SkipSnapshotJob;
 /// <summary>How much of a snapshot is loaded.</summary>
 internal sealed record LoadProgress(EntryId LastIncluded, long DoneBytes);
 
-/// <summary>A snapshot is loaded.</summary>
 internal sealed record SnapshotLoaded(SnapshotMetadata Metadata, KvStore Store);

@@ -4,7 +4,7 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>Loads the state from a received snapshot. The event loop drops the old state first, because both may not fit in memory. Snapshot thread
+/// <summary>Loads the state from a received snapshot. The event loop drops the old state first, because two states may not fit in memory. Snapshot thread
 /// only.</summary>
 internal sealed class SnapshotLoader(SnapshotStore store, int pieceBytes, InputQueue inputs)
 {
@@ -35,7 +35,7 @@ internal sealed class SnapshotLoader(SnapshotStore store, int pieceBytes, InputQ
     }
 
     /// <summary>Loads the next piece of the snapshot. After the last piece, passes the state to the event loop.</summary>
-    /// <exception cref="DataDirectoryException">The file was damaged on disk after it had been checked. There is no state to go back to, so the node must
+    /// <exception cref="DataDirectoryException">The file was damaged on disk after it had been checked. The old state is already dropped, so the node must
     /// stop.</exception>
     public void LoadNext()
     {

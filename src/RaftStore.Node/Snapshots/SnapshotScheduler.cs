@@ -4,17 +4,17 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>Decides when this node takes a snapshot of its state, and tracks the newest durable one. Event loop only.</summary>
+/// <summary>Decides when this node takes a snapshot of its state, and tracks the newest durable snapshot. Event loop only.</summary>
 internal sealed class SnapshotScheduler : LoopComponent
 {
-    /// <summary>The delay before the next snapshot, if the last snapshot failed for lack of space or was taken on a full disk. The delay also gives an operator
-    /// time to free space.</summary>
+    /// <summary>The delay after a snapshot that failed for lack of space, or that was taken on a full disk. The delay also gives an operator time to free
+    /// space.</summary>
     private const long RetryMs = 10_000;
 
     /// <summary>How long to wait before the next snapshot, so that the log can be purged and the disk checked again first.</summary>
     private const long SettleMs = 2_000;
 
-    /// <summary>How long to reserve disk space for an incoming snapshot that was refused for lack of space. The sender retries within this time.</summary>
+    /// <summary>How long to reserve disk space after an incoming snapshot did not fit. The sender retries within this time.</summary>
     private const long IncomingReserveMs = 5_000;
 
     /// <summary>How often the event loop checks whether the next snapshot would still fit on the disk.</summary>
@@ -86,15 +86,16 @@ internal sealed class SnapshotScheduler : LoopComponent
     private bool IsSlowToReplay => _applier.Store is { } store
         && store.Steps - _savedSteps > Math.Max(_context.Options.SnapshotSteps, store.VersionCount / 2) * (_context.NowMs < _burstEndMs ? BurstFactor : 1);
 
-    /// <summary>True if a new snapshot would be less than half the size of the latest snapshot, and so would fit on followers with less disk space.</summary>
+    /// <summary>True if a new snapshot would be less than half the size of the latest snapshot. A smaller snapshot may fit on a follower that is short of disk
+    /// space.</summary>
     private bool IsMuchSmallerNow => _applier.Store is { } store && store.SnapshotBytes < _latestBytes / 2 && _applier.Last.Index > LatestIndex && KnowsMembers
         && _context.NowMs >= _notBeforeMs;
 
     /// <summary>True if the state has shrunk by more than an eighth since the last snapshot attempt, so a retry need not wait.</summary>
     private bool HasShrunk => _applier.Store is { } store && store.SnapshotBytes < _triedBytes - (_triedBytes / 8);
 
-    /// <summary>False until a newly joined node has applied a configuration entry. Before that, its member list is newer than its applied state, and must not
-    /// be saved in a snapshot.</summary>
+    /// <summary>False until a newly joined node has applied a configuration entry. Until then, the member list is newer than the applied state and must not be
+    /// saved in a snapshot.</summary>
     private bool KnowsMembers => !_initialMembers.IsLearner(_context.Self) || !ReferenceEquals(_context.Core.AppliedConfiguration, _initialMembers);
 
     public override void Register(InputRouter inputs)
@@ -127,7 +128,7 @@ internal sealed class SnapshotScheduler : LoopComponent
         }
     }
 
-    /// <summary>Takes a snapshot if one is due. A corrupt state is never saved, because its snapshot would replace the correct log.</summary>
+    /// <summary>Takes a snapshot if one is due. A corrupt state is never saved, because the snapshot would replace the correct log entries.</summary>
     public override void EndIteration()
     {
         _dueSinceMs = _context.Divergence is null && IsDue && KnowsMembers ? _dueSinceMs ?? _context.NowMs : null;

@@ -3,11 +3,11 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>Sends one snapshot to one follower, with a window of chunks. It resumes at the offset that the follower acknowledges. Snapshot thread
+/// <summary>Sends one snapshot to one follower, with a window of chunks. Sending resumes at the offset that the follower acknowledges. Snapshot thread
 /// only.</summary>
 /// <remarks>If the follower stops responding, the sender probes the follower by sending the last byte again. An open connection is reliable and ordered, so the
-/// response shows whether everything before that byte has arrived. For example, if the follower has 3 MiB of the 4 MiB sent before the probe, the last MiB was
-/// lost and is resent.</remarks>
+/// response shows whether everything before that byte has arrived. For example, if 4 MiB were sent and the follower acknowledges 3 MiB, the last MiB is
+/// resent.</remarks>
 internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, int chunkBytes, long nowMs)
 {
     /// <summary>Chunks in flight: enough to keep the follower's disk busy during a round trip.</summary>
@@ -16,7 +16,8 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
     /// <summary>The sender probes a follower that has not responded for this long. A probe costs a few hundred bytes.</summary>
     private const long ProbeMs = 200;
 
-    /// <summary>The maximum delay between probes; the delay doubles with each probe. This also bounds the delay in detecting the installation.</summary>
+    /// <summary>The maximum delay between probes; the delay doubles with each probe. This limit also bounds the time to notice that the snapshot is
+    /// installed.</summary>
     private const long MaxProbeMs = 1_000;
 
     /// <summary>The leader stops sending to a follower that is silent for this long. If the follower is alive, the core requests a snapshot again.</summary>
@@ -32,7 +33,7 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
     private long _ackedOffset;
     private long _heldOffset;
 
-    // The highest offset that the follower ever acknowledged. Resending data that the follower discarded does not count as progress.
+    // The highest offset that the follower ever acknowledged. Data that is discarded and resent does not count as progress.
     private long _maxHeldOffset;
     private long _lastAckMs = nowMs;
     private long _lastProgressMs = nowMs;
@@ -55,7 +56,6 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
     /// <summary>Where the next chunk starts.</summary>
     public long NextOffset => _isProbing ? _nextOffset - 1 : _nextOffset;
 
-    /// <summary>The length of the next chunk in bytes.</summary>
     public int NextBytes => _isProbing ? 1 : (int)Math.Min(chunkBytes, LengthBytes - _nextOffset);
 
     /// <summary>True if a probe is due, or the window allows another chunk.</summary>
@@ -80,7 +80,6 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
     /// <summary>True if the transfer should be abandoned.</summary>
     public bool HasTimedOut(long nowMs) => nowMs - _lastAckMs > SilentMs || nowMs - _lastProgressMs > StuckMs;
 
-    /// <summary>Records a sent chunk.</summary>
     public void Sent(int bytes, long nowMs)
     {
         if (_isProbing)
@@ -116,7 +115,7 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
             return;
         }
 
-        // A response without progress does not always mean loss. It may belong to a probe sent before later chunks, or to a chunk from before a resend.
+        // A response without progress does not always mean loss. The response may be for an older probe, or for a chunk sent before a resend.
         bool isExplained = _probes.TryDequeue(out long sentBefore) && _ackedOffset >= Math.Max(sentBefore, _heldOffset);
         _isLost |= !isExplained && !_isResent && !isChecking;
     }

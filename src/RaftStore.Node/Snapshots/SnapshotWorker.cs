@@ -25,7 +25,7 @@ public sealed class SnapshotWorker
     private bool _isWoken;
     private bool _isStopped;
 
-    // Whether a job can continue without new input, as of the last run. Other threads read it under the lock.
+    // Whether a job can continue without new input, as of the last run. Other threads read this field under the lock.
     private bool _hasJob;
 
     internal SnapshotWorker(NodeOptions options, SnapshotStore store, QuarantineMarker quarantine, InputQueue inputs)
@@ -66,14 +66,14 @@ public sealed class SnapshotWorker
 
     private bool HasWorkLocked => _jobs.Count > 0 || _isWoken || _hasJob;
 
-    /// <summary>Blocks the calling thread until the given time, and returns the current time. It enforces the rate limit for writing snapshots. If null, as in
-    /// a simulation, snapshots are written without waiting.</summary>
+    /// <summary>Blocks the calling thread until the given time, and returns the current time. This callback enforces the rate limit for writing snapshots. If
+    /// null, as in a simulation, snapshots are written without waiting.</summary>
     internal Func<long, long>? WaitUntil
     {
         set => _saver.WaitUntil = value;
     }
 
-    /// <summary>Frees the memory of a dropped state before the next one is loaded.</summary>
+    /// <summary>Frees the memory of a dropped state before the next state is loaded.</summary>
     internal Action? Reclaim
     {
         set => _loader.Reclaim = value;
@@ -103,9 +103,9 @@ public sealed class SnapshotWorker
         }
     }
 
-    /// <summary>Does the next piece of work: at most one chunk, or writing one snapshot.</summary>
+    /// <summary>Does the next piece of work: handles at most one chunk, or writes one snapshot.</summary>
     /// <returns>True if anything was done.</returns>
-    /// <exception cref="StorageException">The disk failed for a reason other than lack of space, or a snapshot on it is damaged: the node must
+    /// <exception cref="StorageException">The disk failed for a reason other than lack of space, or a stored snapshot is damaged: the node must
     /// stop.</exception>
     public bool RunOnce(long nowMs)
     {

@@ -18,8 +18,8 @@ internal sealed class Applier
     /// <summary>How many versions to write or drop before checking the clock again. Each takes 1 to 4 µs.</summary>
     public const int VersionsAtOnce = 64;
 
-    /// <summary>The minimum time budget for reclaiming memory in one iteration, in microseconds. To keep up, the budget grows to twice the time spent applying
-    /// entries.</summary>
+    /// <summary>The minimum time budget for reclaiming memory in one iteration, in microseconds. So that reclaiming keeps up, the budget grows to twice the
+    /// time spent applying entries.</summary>
     private const int MinReclaimUs = 100;
 
     private readonly LoopContext _context;
@@ -39,7 +39,7 @@ internal sealed class Applier
     private long _appliedUs;
     private long _nextReaderCheckMs;
 
-    // True from the installation of a snapshot until Apply has reported it.
+    // True if a snapshot was installed and Apply has not reported the installation yet.
     private bool _isReplaced;
 
     // The last entry and the cluster time of the last finished batch. Readers may not see this batch yet.
@@ -86,8 +86,8 @@ internal sealed class Applier
     /// <summary>True if applying must wait because dropped versions fill the memory. Only the node's own snapshot can pin those versions for long.</summary>
     private bool MustReclaim => _store!.MemoryBytes > _context.Options.MaxStoreBytes && (_store.HasGarbage || _store.Reclaim(0, isMemoryShort: true));
 
-    /// <summary>Applies the next entries for at most <see cref="SliceUs"/>. Each batch becomes visible atomically, before any of its writes gets a
-    /// response.</summary>
+    /// <summary>Applies the next entries for at most <see cref="SliceUs"/>. Each batch becomes visible atomically, before its writes are
+    /// acknowledged.</summary>
     /// <returns>True if new entries or a new snapshot have become visible since the last call.</returns>
     public bool Apply()
     {
@@ -149,7 +149,8 @@ internal sealed class Applier
         return dropped;
     }
 
-    /// <summary>Installs the state of a snapshot. Its index must exceed the dropped state's index, or may equal it if that state was corrupt.</summary>
+    /// <summary>Installs the state of a snapshot. The snapshot's index must exceed the dropped state's index. The two may be equal if the dropped state was
+    /// corrupt.</summary>
     public void Install(KvStore store, SnapshotMetadata metadata)
     {
         Invariant.Check(_store is null, $"a snapshot of {metadata.LastIncluded} cannot be installed before the state at {Last} is dropped");

@@ -50,8 +50,8 @@ internal sealed class IdleCores : IDisposable
     }
 
     /// <summary>Reads <c>/proc/stat</c>, or another file like it.</summary>
-    /// <returns>0 if the file cannot be read: it is missing or inaccessible, or too many files are open. No core then counts as idle, so the event loop
-    /// offloads no work because of load.</returns>
+    /// <returns>0 if the file cannot be read: it is missing or inaccessible, or too many files are open. No core then counts as idle, so high load never
+    /// triggers offloading.</returns>
     internal static double IdleSeconds(string path = "/proc/stat")
     {
         try

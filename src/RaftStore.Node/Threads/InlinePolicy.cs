@@ -3,10 +3,10 @@ using RaftStore.Node.Waiters;
 namespace RaftStore.Node.Threads;
 
 /// <summary>Decides whether log writes and callers' continuations run inline on the event loop's thread. Running inline is usually cheaper than waking another
-/// thread. The exceptions are slow syncs, and a busy event loop while other cores are idle. Thread-safe, unless marked otherwise.</summary>
+/// thread. Work is offloaded if syncs are slow, or if the event loop is busy while other cores are idle. Thread-safe, unless marked otherwise.</summary>
 internal sealed class InlinePolicy
 {
-    /// <summary>A log write that takes longer than this is slow: running it inline would cost the event loop more than waking another thread.</summary>
+    /// <summary>A log write counts as slow above this duration. Waking another thread is then cheaper than writing inline.</summary>
     private const long SlowMicroseconds = 4000;
 
     /// <summary>Once the average log write takes less than this, writes run inline again. The gap between the two thresholds prevents flapping.</summary>

@@ -6,7 +6,8 @@ namespace RaftStore.Node.Threads;
 /// thread keeps writing the log. </remarks>
 internal sealed class ThreadRoles(Func<long> nowMs)
 {
-    /// <summary>How long a write may block the event loop before the other thread takes over the loop: a fifth of the heartbeat interval.</summary>
+    /// <summary>How long a write may block the event loop before the other thread takes over the loop. The value is a fifth of the heartbeat
+    /// interval.</summary>
     public const int TakeOverMs = 20;
 
     private const long NotWriting = -1;
@@ -83,7 +84,7 @@ internal sealed class ThreadRoles(Func<long> nowMs)
         }
     }
 
-    /// <summary>Called by the log's thread to become idle. The thread keeps its role if writes are pending, so that they are not left unwritten.</summary>
+    /// <summary>Called by the log's thread to become idle. If writes are pending, the thread keeps its role and must write them.</summary>
     /// <returns>True if the thread is idle now.</returns>
     public bool TryLeaveLog(Func<bool> hasWork)
     {
@@ -99,7 +100,7 @@ internal sealed class ThreadRoles(Func<long> nowMs)
         }
     }
 
-    /// <summary>Stops assigning roles. A log role that was already offered is still assigned.</summary>
+    /// <summary>Stops assigning roles. If the log role was already offered, the other thread still takes it.</summary>
     public void End()
     {
         lock (_gate)

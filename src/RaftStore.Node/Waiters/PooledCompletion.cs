@@ -12,7 +12,8 @@ internal interface ICompletion
     void Deliver();
 }
 
-/// <summary>A <see cref="ValueTask{TResult}"/> for one caller, without an allocation. It returns to its pool when the caller takes the result.</summary>
+/// <summary>A <see cref="ValueTask{TResult}"/> for one caller, without an allocation. The waiter returns to its pool when the caller takes the
+/// result.</summary>
 internal abstract class PooledCompletion<TResult> : Waiter, ICompletion
 {
     private readonly Source _source;

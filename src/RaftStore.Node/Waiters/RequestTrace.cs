@@ -59,7 +59,7 @@ internal sealed class RequestTrace(ActivitySource source, ActivityContext parent
     /// <summary>Starts a span that the caller must stop.</summary>
     public Activity? Start(string name)
     {
-        // The loop interleaves many requests, so none of their spans may become the thread's current one.
+        // The loop interleaves many requests, so a request's span must not become Activity.Current.
         Activity? current = Activity.Current;
         Activity? span = source.StartActivity(name, ActivityKind.Internal, parent);
         Activity.Current = current;

@@ -1,13 +1,14 @@
 namespace RaftStore.Node.Waiters;
 
 /// <summary>The deadlines of all waiters, in slots of 16 ms. Adding and removing take constant time, however many waiters there are. A deadline never fires
-/// early. It may fire late by up to one slot plus one event loop tick. Event loop only.</summary>
+/// early. A deadline may fire late by up to one slot plus one event loop tick. Event loop only.</summary>
 internal sealed class TimerWheel
 {
     /// <summary>The base-2 logarithm of a slot's length in milliseconds.</summary>
     private const int SlotShift = 4;
 
-    /// <summary>With 512 slots, one turn of the wheel takes 8 s, which exceeds the usual request timeout. A later deadline is checked once per turn.</summary>
+    /// <summary>With 512 slots, one turn of the wheel takes 8 s, which exceeds the usual request timeout. A more distant deadline is checked once per
+    /// turn.</summary>
     private const int SlotCount = 512;
 
     private readonly Waiter?[] _first = new Waiter?[SlotCount];
@@ -81,7 +82,7 @@ internal sealed class TimerWheel
             return;
         }
 
-        // Check the last call's slot again, because some of its waiters may have had a few milliseconds left.
+        // Check the previous call's slot again, because some of its waiters may not have been due yet.
         long steps = Math.Min(slotNumber - _slotNumber, SlotCount - 1);
         for (long step = 0; step <= steps; step++)
         {

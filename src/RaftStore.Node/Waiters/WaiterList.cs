@@ -67,6 +67,5 @@ internal sealed class WaiterList<T>
         return first;
     }
 
-    /// <summary>The waiter after <paramref name="waiter"/>.</summary>
     public static T? After(T waiter) => (T?)waiter.ListNext;
 }

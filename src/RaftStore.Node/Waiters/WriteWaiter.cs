@@ -1,6 +1,5 @@
 namespace RaftStore.Node.Waiters;
 
-/// <summary>The stages of a write.</summary>
 internal enum WriteStage : byte
 {
     /// <summary>The write is not proposed or forwarded yet. If the caller stops waiting now, the write was certainly not applied.</summary>
@@ -15,7 +14,7 @@ internal enum WriteStage : byte
     /// <summary>The write was sent to the leader.</summary>
     Forwarded,
 
-    /// <summary>The leader has applied the write, but this node has not yet.</summary>
+    /// <summary>The leader has applied the write, but this node has not applied it yet.</summary>
     Committed,
 }
 
@@ -35,16 +34,17 @@ internal sealed class WriteWaiter(WaiterPool<WriteWaiter> pool) : PooledCompleti
 
     public WriteStage Stage { get; set; }
 
-    /// <summary>Depends on the stage: the entry's index (proposed), the request's id (forwarded), or the index to wait for (committed).</summary>
+    /// <summary>The lookup key, which depends on the stage: the entry's index (proposed), the request's id (forwarded), or the index to wait for
+    /// (committed).</summary>
     public long Key { get; set; }
 
-    /// <summary>While proposed, the entry's term.</summary>
+    /// <summary>The term of the write's entry. Valid while the write is proposed.</summary>
     public long Term { get; set; }
 
-    /// <summary>While the write is forwarded, the node that it was sent to.</summary>
+    /// <summary>The node to which the write was forwarded. Valid while the write is forwarded.</summary>
     public NodeId ForwardedTo { get; set; }
 
-    /// <summary>While the write is forwarded, the time when it was sent, on the event loop's clock in milliseconds.</summary>
+    /// <summary>When the write was forwarded, in milliseconds on the event loop's clock.</summary>
     public long ForwardedMs { get; set; }
 
     /// <summary>The next write in the same hash chain of <see cref="Writes.WriteTable"/>.</summary>

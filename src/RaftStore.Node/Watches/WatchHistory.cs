@@ -15,7 +15,7 @@ public static class WatchHistory
     /// <param name="after">The revision after which to start. The reader must have all changes after this revision.</param>
     /// <param name="into">An empty list that receives the messages.</param>
     /// <param name="maxBytes">The limit for the total <see cref="WatchMessage.MemoryBytes"/> of the messages.</param>
-    /// <returns>The last revision read, and the bytes that the first message needs if it does not fit (otherwise 0).</returns>
+    /// <returns>The last revision read. If the first message does not fit, also its size in bytes; otherwise the size is 0.</returns>
     /// <exception cref="RevisionCompactedException">The changes were compacted.</exception>
     public static (long Revision, long NeededBytes) Read(KvReader reader, WatchQuery query, long after, List<WatchMessage> into, long maxBytes = PieceBytes)
     {

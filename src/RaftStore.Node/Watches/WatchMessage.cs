@@ -4,7 +4,7 @@ namespace RaftStore.Node.Watches;
 
 /// <summary>One change of a key. It is copied out of the store once, and shared by the watches that report it.</summary>
 /// <param name="Item">The new version. After a deletion it has no value, and its version is 0.</param>
-/// <param name="Previous">The version that was replaced or deleted; null if there was none or the watch does not want it.</param>
+/// <param name="Previous">The version that was replaced or deleted; null if there was none, or if the watch did not request previous versions.</param>
 public sealed record WatchedChange(KvItem Item, KvItem? Previous)
 {
     /// <summary>The estimated memory overhead of a change, in bytes, on top of two copies of its keys and values.</summary>
@@ -51,7 +51,7 @@ public sealed class WatchMessage(long revision)
         Bytes += change.Bytes;
     }
 
-    /// <summary>Encodes the message for the first watch that sends it, and returns the same bytes to all later watches.</summary>
+    /// <summary>Encodes the message once, and returns the same bytes to every watch.</summary>
     public Task<byte[]> EncodeOnceAsync(Func<WatchMessage, Task<byte[]>> encode)
     {
         if (Volatile.Read(ref _encoded) is { } done)

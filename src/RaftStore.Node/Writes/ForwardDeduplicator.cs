@@ -11,11 +11,11 @@ internal enum ForwardVerdict
 }
 
 /// <summary>Accepts each forwarded command at most once, even if the transport delivers it twice. Each command names the term in which the receiver must be the
-/// leader. The node remembers the commands of the last few terms that it has led since it started. Commands for any other term get no response: they may be
+/// leader. The node remembers the commands of its last few terms as leader, but not across restarts. Commands for other terms get no response. They may be
 /// duplicates of applied commands, so "not applied" could be wrong. Event loop only.</summary>
 internal sealed class ForwardDeduplicator
 {
-    /// <summary>How many ids before a sender's newest id are remembered. The window is far larger than any reordering in transit.</summary>
+    /// <summary>How many recent ids to remember per sender. The window is far larger than any reordering in transit.</summary>
     private const int WindowIds = 1 << 16;
 
     /// <summary>How many terms are remembered. A sender that is further behind gets no response and times out.</summary>
@@ -27,7 +27,6 @@ internal sealed class ForwardDeduplicator
     private readonly List<long> _terms = [];
     private readonly List<Sender> _senders = [];
 
-    /// <summary>The number of remembered senders.</summary>
     public int SenderCount => _senders.Count;
 
     /// <summary>Starts remembering the commands of a term in which this node has become leader.</summary>

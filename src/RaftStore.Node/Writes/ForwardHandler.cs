@@ -47,13 +47,13 @@ internal sealed class ForwardHandler(LoopContext context, WaiterPool<WriteWaiter
             Release(command, isAdmitted);
             if (isNew)
             {
-                // The command will certainly not be applied: no copy of it arrived before, and no later copy will be accepted.
+                // The command will certainly not be applied: this is its first copy, and later copies are rejected.
                 responder.Add(request.From, command.Id, leadsTerm ? OutcomeOf(input.Refusal) : ForwardOutcome.NotLeader);
             }
         }
     }
 
-    /// <summary>Resends responses that another member is missing.</summary>
+    /// <summary>Resends the responses that another member has not received.</summary>
     public void Handle(ForwardQuery query)
     {
         if (!context.Core.Knows(query.From))
@@ -65,12 +65,12 @@ internal sealed class ForwardHandler(LoopContext context, WaiterPool<WriteWaiter
         {
             if (responder.Find(query.From, id) is null && !_deduplicator.Remembers(query.Term))
             {
-                // This node led that term before it restarted, so the outcome is lost.
+                // This node was the leader of the query's term before restarting, so the outcome is lost.
                 responder.Remember(query.From, new ForwardedResult(id, ForwardOutcome.Unknown, default));
             }
             else if (responder.Find(query.From, id) is null && _deduplicator.Check(query.Term, query.From, id) == ForwardVerdict.New)
             {
-                // The command was lost on its way here, and from now on no copy of it is accepted.
+                // The command was lost in transit. Any copy that arrives later is rejected.
                 responder.Remember(query.From, new ForwardedResult(id, ForwardOutcome.NotLeader, default));
             }
         }

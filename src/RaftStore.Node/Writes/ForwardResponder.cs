@@ -44,8 +44,8 @@ internal sealed class ForwardResponder(LoopContext context)
     /// <summary>Caches a response without sending it, for a later query.</summary>
     public void Remember(NodeId to, in ForwardedResult response) => PeerOf(to).Recent.Add(response);
 
-    /// <summary>Resends the cached responses that a member has requested. They use the control channel, because the bulk channel may be broken or full. An
-    /// "unknown" outcome uses the bulk channel, so that it cannot overtake a real response that is merely delayed.</summary>
+    /// <summary>Resends the cached responses that a member has requested. The responses use the control channel, because the bulk channel may be broken or
+    /// full. An "unknown" outcome uses the bulk channel, so that it cannot overtake a real response that is merely delayed.</summary>
     public void Resend(ForwardQuery query)
     {
         RecentResponses recent = PeerOf(query.From).Recent;

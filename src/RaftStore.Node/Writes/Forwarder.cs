@@ -12,7 +12,7 @@ namespace RaftStore.Node.Writes;
 /// <remarks>The caller gets its result once this node has applied the write too, so that a stale read on this node sees the write.</remarks>
 internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> waiting, WriteTracer tracer, WriteFinisher finish)
 {
-    /// <summary>How many heartbeat intervals to wait for responses from a former leader. A former leader that is still connected to the new leader responds
+    /// <summary>How many heartbeat intervals to wait for responses from a former leader. If the former leader is connected to the new leader, it responds
     /// within one or two intervals.</summary>
     private const int LateHeartbeats = 5;
 
@@ -61,7 +61,7 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
             {
                 if (IsOverdue(write))
                 {
-                    // Query again at once, because more responses may have been lost than one query can list.
+                    // Query again at once, because one query may not have covered all lost responses.
                     _nextQueryMs = context.NowMs;
                 }
 

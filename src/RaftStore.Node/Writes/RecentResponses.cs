@@ -3,15 +3,15 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Writes;
 
-/// <summary>The latest responses to one member's forwarded writes, in case they get lost. Event loop only.</summary>
+/// <summary>Caches the latest responses to one member's forwarded writes, so that lost responses can be resent. Event loop only.</summary>
 internal sealed class RecentResponses
 {
-    /// <summary>How many responses are kept. A member's ids are consecutive, so a response is evicted after this many newer ones. At 10,000 writes per second
-    /// that takes 0.4 s, twice as long as the member waits before it queries.</summary>
+    /// <summary>How many responses are kept. A member's ids are consecutive, so a response is evicted after this many newer responses. At 10,000 writes per
+    /// second eviction takes 0.4 s, which is twice the member's wait before a query.</summary>
     public const int MaxResponses = 4096;
 
-    /// <summary>The size limit for a cached response. A longer response, such as one with a key's previous value, is not cached. If it is lost, the outcome is
-    /// reported as unknown.</summary>
+    /// <summary>The size limit for a cached response. A longer response, such as one with a key's previous value, is not cached. If such a response is lost,
+    /// the outcome is reported as unknown.</summary>
     public const int MaxResponseBytes = 2 << 10;
 
     private readonly ForwardedResult[] _responses = new ForwardedResult[MaxResponses];
@@ -37,7 +37,7 @@ internal sealed class RecentResponses
             return held;
         }
 
-        // If a later write has taken the slot, the requested write completed long ago or thousands of writes overtook it. Both cases count as "unknown".
+        // If a later write has taken the slot, the requested write is old or was overtaken by thousands of writes. Report its outcome as unknown.
         return IsLater(held.Id, id) ? Unknown(id) : null;
     }
 

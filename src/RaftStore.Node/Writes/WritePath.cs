@@ -4,8 +4,8 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Writes;
 
-/// <summary>The write path: proposes writes if this node leads, and forwards them if another node does. Without a leader, writes wait until their deadline or
-/// until the <see cref="LeaderlessTimer"/> expires. A write is retried only if it was certainly not applied. Event loop only.</summary>
+/// <summary>The write path: proposes writes if this node leads, and otherwise forwards them to the leader. Without a leader, writes wait until their deadline
+/// or until the <see cref="LeaderlessTimer"/> expires. A write is retried only if it was certainly not applied. Event loop only.</summary>
 internal sealed class WritePath : LoopComponent
 {
     private readonly LoopContext _context;
@@ -217,7 +217,7 @@ internal sealed class WritePath : LoopComponent
         return last - first + 1;
     }
 
-    /// <summary>Takes the waiting writes that are admitted, in order of arrival. Writes that only have to wait for the disk stay queued.</summary>
+    /// <summary>Dequeues the admitted writes, in order of arrival. Writes that must wait for the disk stay queued.</summary>
     private void Gather()
     {
         _admission.Begin();
@@ -324,7 +324,7 @@ internal sealed class WritePath : LoopComponent
             return;
         }
 
-        // If the outcome is unknown, the remote caller has already timed out, or will find out when the connection is lost.
+        // If the outcome is unknown, the remote caller has already timed out, or will fail the write when the connection is lost.
         _responder.Add(write.Origin, write.OriginId, ForwardHandler.OutcomeOf(outcome), outcome.Result);
         write.Reset();
     }

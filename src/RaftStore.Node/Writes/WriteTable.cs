@@ -28,7 +28,7 @@ internal sealed class WriteTable
         Link(waiter);
     }
 
-    /// <summary>A write with that key, or null.</summary>
+    /// <summary>A write with the given key, or null.</summary>
     public WriteWaiter? Find(long key)
     {
         WriteWaiter? waiter = _slots[SlotOf(key)];

@@ -8,7 +8,7 @@ namespace RaftStore.Node.Writes;
 /// <summary>Follows sampled writes through the log, and finds out whether the leader accepts their trace contexts. Event loop only.</summary>
 internal sealed class WriteTracer(LoopContext context, PeerRpc rpc)
 {
-    /// <summary>How often a follower that traces asks a leader that has not accepted trace contexts. The leader's tracing may start later.</summary>
+    /// <summary>How often a follower asks again if the leader does not accept trace contexts. The leader may turn tracing on later.</summary>
     private const int AskIntervalMs = 1000;
 
     // The limit on unapplied entries also bounds these queues.
@@ -63,7 +63,7 @@ internal sealed class WriteTracer(LoopContext context, PeerRpc rpc)
         }
     }
 
-    /// <summary>Asks a new leader whether it accepts trace contexts. Sends nothing while this node does not trace.</summary>
+    /// <summary>Asks a new leader whether it accepts trace contexts. Sends nothing while this node has tracing off.</summary>
     public void Tick()
     {
         (NodeId leader, long term) = (context.Core.Leader, context.Core.Term);
@@ -77,7 +77,7 @@ internal sealed class WriteTracer(LoopContext context, PeerRpc rpc)
             response => _accepting = response is { AcceptsTraces: true } ? (leader, term) : null);
     }
 
-    /// <summary>Forgets the leader's response when its connection changes, because the leader may have restarted with an older build.</summary>
+    /// <summary>Forgets the leader's response when the connection to the leader changes, because the leader may have restarted with an older build.</summary>
     public void Handle(PeerChange change)
     {
         if (change.Channel == PeerChannel.Bulk && change.Peer == _accepting?.Leader)

@@ -43,8 +43,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>Handles a message. An invalid message (wrong recipient, misaligned batches, an impossible term) is dropped.</summary>
-    /// <remarks>The caller has checked that the sender belongs to this cluster. <see cref="TermGuard"/> decides whether to accept the message, since two nodes
-    /// may know different configurations for a while.</remarks>
+    /// <remarks>The caller has checked that the sender belongs to this cluster. <see cref="TermGuard"/> decides whether to accept the message, because two
+    /// nodes may temporarily have different configurations.</remarks>
     /// <exception cref="LostEntriesException">This node has lost entries that it acknowledged to the leader.</exception>
     /// <exception cref="RaftInvariantException">A safety rule is broken.</exception>
     public void Step(Message message)
@@ -92,7 +92,7 @@ public sealed partial class RaftNode
         StepInTerm(message);
     }
 
-    /// <summary>Appends commands to the log if this node is the leader. Either all commands are appended or none, in batches of at most
+    /// <summary>Appends commands to the log if this node is the leader. Either all commands are appended, or none. They are grouped into batches of at most
     /// <see cref="EntryBatch.SealBytes"/>. The payloads are copied.</summary>
     /// <exception cref="ArgumentException">There is no command, or one is too large for a batch.</exception>
     public ProposeResult Propose(ReadOnlySpan<ReadOnlyMemory<byte>> commands)
@@ -116,8 +116,8 @@ public sealed partial class RaftNode
         return _role.Propose(commands, lengthBytes);
     }
 
-    /// <summary>Changes the members, if this node leads. Voters change through a joint configuration. Once the joint configuration has committed, this leader
-    /// or a later leader leaves it automatically (thesis §4.3).</summary>
+    /// <summary>Changes the members, if this node leads. A change of voters uses a joint configuration. Once that configuration is committed, the leader
+    /// automatically appends the final configuration (thesis §4.3).</summary>
     /// <returns>Whether the change started. An appended change is complete once its entry is committed and no joint configuration is active. Until then, a new
     /// leader may undo the change.</returns>
     public MembershipResult ChangeMembership(MembershipChange change) => _role.ChangeMembership(change);
@@ -131,8 +131,7 @@ public sealed partial class RaftNode
     /// success or failure.</summary>
     public void ReadIndex(ReadId id) => _role.ReadIndex(id);
 
-    /// <summary>Accepts a commit index that arrived in one of the caller's own messages. The index is ignored unless the sender is the current
-    /// leader.</summary>
+    /// <summary>Accepts a commit index that was piggybacked on a non-Raft message. The index is ignored unless the sender is the current leader.</summary>
     public void LearnCommit(Message carrier, long commitIndex)
     {
         if (_role is Follower follower && (carrier.From, carrier.Term) == (follower.LeaderId, Term))
@@ -153,7 +152,7 @@ public sealed partial class RaftNode
 
     /// <summary>Returns the next committed batch after the given entry, or null. The batch may not be durable on this node yet. Committed batches are not part
     /// of a <see cref="Ready"/>, so that the caller can apply them at its own pace.</summary>
-    /// <param name="afterIndex">The last entry of the previous batch: the applied entry or a later one.</param>
+    /// <param name="afterIndex">The last index of the previous batch. Must be at least the applied index.</param>
     public EntryBatch? NextToApply(long afterIndex) => _state.NextToApply(afterIndex);
 
     /// <summary>Call this once the batches up to the given index are applied and visible to readers.</summary>
@@ -176,7 +175,7 @@ public sealed partial class RaftNode
     /// <summary>Why this node last stopped leading. The value has no meaning while it leads.</summary>
     public StepDownReason StepDownReason => _state.StepDownReason;
 
-    /// <summary>False if too few voters have log space, so that proposals to this leader might never commit.</summary>
+    /// <summary>False if too few voters have log space. In that case, proposals to this leader might never commit.</summary>
     public bool HasCapacityOnMajority => _role is not Leader leader || leader.HasCapacityOnMajority;
 
     /// <summary>Call this when the connection to a peer is lost or reestablished. Messages in flight are lost, so the peer is probed again.</summary>
@@ -238,7 +237,7 @@ public sealed partial class RaftNode
         bool wasReset = _state.Install(snapshot);
         if (wasReset && _role is PreCandidate or Candidate)
         {
-            // The campaign asked the voters of a configuration that is no longer active.
+            // The campaign's requests went to the voters of the old configuration.
             Become(new Follower(_state));
         }
 
@@ -292,8 +291,8 @@ public sealed partial class RaftNode
         Become(_role.Step(message));
     }
 
-    // Figure 2, rules for all servers: a higher term makes every node a follower. The election timer is not reset, so that a candidate that cannot win does not
-    // delay other campaigns. A leader has no election timer running, so it starts the timer here.
+    // Figure 2, rules for all servers: a higher term makes every node a follower. The election timer is not reset; otherwise a candidate that cannot win would
+    // delay other campaigns. A leader has no running election timer, so its timer starts here.
     private void EnterTerm(long term)
     {
         if (_role.Kind == RaftRole.Leader)

@@ -35,7 +35,7 @@ public sealed partial class RaftNode
     /// <summary>The index of the entry that contains <see cref="Configuration"/>.</summary>
     public long ConfigurationIndex => _state.ConfigurationIndex;
 
-    /// <summary>The members as of the last applied entry, as a snapshot would record them. This configuration is committed, so it never reverts.</summary>
+    /// <summary>The configuration at the last applied entry, which a snapshot would record. This configuration is committed, so it never reverts.</summary>
     public Configuration AppliedConfiguration => _state.ConfigurationAt(AppliedIndex);
 
     /// <summary>The target of this leader's leadership transfer; <see cref="NodeId.None"/> if there is none.</summary>
@@ -59,7 +59,7 @@ public sealed partial class RaftNode
     /// <summary>Bytes of entries in the log that are not applied yet.</summary>
     public long UnappliedBytes => _state.Log.UnappliedBytes;
 
-    /// <summary>Bytes of all entries in memory: those that are not applied yet, and those kept for followers.</summary>
+    /// <summary>Bytes of all entries in memory: unapplied entries, and applied entries kept for followers.</summary>
     public long LogMemoryBytes => _state.Log.UnappliedBytes + _state.Log.AppliedBytes;
 
     /// <summary>How many messages were dropped as invalid: wrong recipient, not a member, misaligned batches, numbers out of range, or a second leader in one
@@ -84,7 +84,7 @@ public sealed partial class RaftNode
     /// <summary>What the leader knows about each member; empty on other nodes. Each call builds a new list.</summary>
     public IReadOnlyList<MemberProgress> Progress => _role is Leader leader ? leader.DescribeProgress() : [];
 
-    /// <summary>An upper bound on how old this node's applied state is at <paramref name="nowMs"/>, in milliseconds; -1 if it has never been in contact with a
+    /// <summary>The maximum age of the applied state at <paramref name="nowMs"/>, in milliseconds; -1 if this node has never been in contact with a
     /// leader.</summary>
     public long StalenessMs(long nowMs)
     {

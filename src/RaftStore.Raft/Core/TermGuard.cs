@@ -8,9 +8,9 @@ namespace RaftStore.Raft.Core;
 /// can send a term, and terms never decrease. So one message with the highest possible term would prevent every later election.</summary>
 /// <remarks>
 /// <list type="bullet">
-/// <item>This node accepts a member's term if elections could have raised the term that far.</item>
-/// <item>While there is a leader, an unknown sender cannot change this node's term or role. But the sender may be a new member, added by entries that this node
-/// lacks. It may even be the only node that can win an election (thesis §4.1). So its messages are accepted after a long time without a leader.</item> </list>
+/// <item>A member's term is accepted if normal elections could have reached that term.</item>
+/// <item>While there is a leader, an unknown sender cannot change this node's term or role. But the sender may be a new member that is not in this node's log
+/// yet, and may be the only node that can win an election (thesis §4.1). So the sender is accepted after a long time without a leader.</item> </list>
 /// </remarks>
 internal sealed class TermGuard(CoreState state)
 {
@@ -18,16 +18,16 @@ internal sealed class TermGuard(CoreState state)
     /// that was offline can still rejoin.</summary>
     public const long MaxTermsAhead = 1 << 20;
 
-    /// <summary>How far a non-member's term may exceed the highest term seen from a member. The limit is small, so that the members still accept this node's
-    /// term after it has adopted a non-member's term.</summary>
+    /// <summary>How far a non-member's term may exceed the highest term seen from a member. This node may adopt such a term. The limit is small, so that the
+    /// other members then still accept this node's messages.</summary>
     public const long MaxNonMemberTermsAhead = MaxTermsAhead / 64;
 
-    /// <summary>The highest term accepted from a member. Terms from non-members are not recorded here: otherwise non-members could raise this node's term step
-    /// by step, until the members reject that term.</summary>
+    /// <summary>The highest term accepted from a member. Terms from non-members are not recorded. Otherwise non-members could keep raising this node's term
+    /// until the members rejected its messages.</summary>
     private long _highestMemberTerm = state.Term;
 
-    /// <summary>True if this sender may send this kind of message. A removed node may not campaign, and a response is accepted only from a node that was asked.
-    /// Messages from a leader are accepted until that leader's removal is committed.</summary>
+    /// <summary>True if this sender may send this kind of message. A removed node may not campaign. A response is accepted only if a request was sent to that
+    /// node. Messages from a leader are accepted until that leader's removal is committed.</summary>
     public bool MayReceive(Message message, Role role) => message switch
     {
         PreVoteRequest or VoteRequest => !state.Configuration.WasRemoved(message.From),
@@ -61,7 +61,7 @@ internal sealed class TermGuard(CoreState state)
     private bool IsPlausible(long term, bool isTrusted)
         => isTrusted ? term <= _highestMemberTerm + MaxTermsAhead : state.IsLongWithoutLeader && term <= _highestMemberTerm + MaxNonMemberTermsAhead;
 
-    // Also trust the leader and the candidate that got this node's vote, because this node may not know yet that they are members.
+    // Also trust the leader, and the candidate that this node voted for. Either may be a new member that is not in this node's log yet.
     private bool IsTrusted(NodeId from, Role role)
         => state.Knows(from) || role.LeaderId == from || state.HardState.VotedFor == from || role.ExpectsResponsesFrom(from);
 }

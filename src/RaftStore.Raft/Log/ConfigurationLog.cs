@@ -4,12 +4,12 @@ namespace RaftStore.Raft.Log;
 
 /// <summary>The active configuration, and the earlier configurations that a truncation or a snapshot may still need. A configuration takes effect as soon as
 /// its entry is appended (thesis §4.1).</summary>
-/// <remarks>Invariants: the indexes are strictly increasing, and the first index belongs to the newest configuration at or before the applied entry.</remarks>
+/// <remarks>Invariants: the indexes are strictly increasing, and the first configuration is the one that was active at the applied index.</remarks>
 internal sealed class ConfigurationLog
 {
     private readonly List<(long Index, Configuration Configuration)> _entries = [];
 
-    // The starting configuration is kept, because a joining node starts with the current members and then receives entries with older configurations.
+    // The starting configuration is kept for a joining node, which starts with the current members and then replays older configurations.
     private readonly Configuration _first;
 
     /// <summary>Starts with the configuration that is active after entry <paramref name="index"/>.</summary>

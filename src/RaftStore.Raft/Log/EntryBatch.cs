@@ -29,9 +29,9 @@ public readonly ref struct Entry(EntryId id, EntryKind kind, ReadOnlySpan<byte> 
     public ReadOnlySpan<byte> Payload { get; } = payload;
 }
 
-/// <summary>A sealed run of contiguous entries of one term: the unit in which the log is written, sent and checked. The leader encodes a batch
-/// once, and the same bytes are used in every log, on every disk and on the wire. A batch is never split, so a log has either all of a batch's entries or
-/// none. A batch is immutable and owns its bytes.</summary>
+/// <summary>An encoded run of contiguous entries of one term. The log is written, sent and verified in batches. The leader encodes a batch once, and the same
+/// bytes are used in every log, on every disk and on the wire. A batch is never split, so a log has either all of a batch's entries or none. A batch is
+/// immutable and owns its bytes.</summary>
 /// <remarks>
 /// Little-endian:
 /// <code>
@@ -58,7 +58,7 @@ public sealed class EntryBatch
     /// batch before it allocates anything.</summary>
     public const int MaxLengthBytes = (16 << 20) + (64 << 10);
 
-    /// <summary>A leader seals a batch before it grows beyond this size; a larger entry gets its own batch. Syncing this much costs no more than syncing a
+    /// <summary>The maximum size of a batch that a leader builds; a larger entry gets its own batch. Syncing a batch of this size costs no more than syncing a
     /// small write.</summary>
     public const int SealBytes = 256 << 10;
 
@@ -148,7 +148,7 @@ public sealed class EntryBatch
         return new EntryBatch(bytes);
     }
 
-    /// <summary>The length of the batch that starts with these eight bytes; -1 if they are not a valid start of a batch.</summary>
+    /// <summary>Reads a batch's length from its first eight bytes. Returns -1 if the bytes are invalid.</summary>
     public static int PeekLengthBytes(ReadOnlySpan<byte> start)
     {
         if (start.Length < 8)
@@ -160,8 +160,8 @@ public sealed class EntryBatch
         return length is >= HeaderBytes + EntryHeaderBytes and <= MaxLengthBytes ? (int)length : -1;
     }
 
-    /// <summary>Reads a batch and checks all of it: checksum, lengths and every entry. The batch references <paramref name="bytes"/>, so the caller must not
-    /// change the bytes afterwards.</summary>
+    /// <summary>Decodes a batch and validates its checksum, lengths and entries. The batch references <paramref name="bytes"/>, so the caller must not change
+    /// the bytes afterwards.</summary>
     /// <returns>Null if the bytes are not a valid batch; the error then gives the reason.</returns>
     public static EntryBatch? TryDecode(ReadOnlyMemory<byte> bytes, out string? error)
     {
@@ -170,10 +170,10 @@ public sealed class EntryBatch
         return error is null ? new EntryBatch(bytes) : null;
     }
 
-    /// <summary>Checks bytes as <see cref="TryDecode"/> does, but copies them only if the batch is wanted.</summary>
-    /// <param name="wantedAfter">The batch is wanted if its last entry has a higher index than this.</param>
+    /// <summary>Validates a batch like <see cref="TryDecode"/>, but copies the batch only if the caller needs it.</summary>
+    /// <param name="wantedAfter">The batch is copied only if it ends after this index.</param>
     /// <param name="range">The range of the batch's entries, if the batch is valid.</param>
-    /// <param name="batch">The batch; null if it is not wanted or not valid.</param>
+    /// <param name="batch">The copy; null if the batch was skipped or is invalid.</param>
     /// <returns>False if the bytes are not a valid batch.</returns>
     public static bool TryCopy(ReadOnlySpan<byte> bytes, long wantedAfter, out EntryRange range, out EntryBatch? batch)
     {

@@ -4,7 +4,7 @@ namespace RaftStore.Raft.Log;
 /// <param name="Follower">The follower that needs the entries.</param>
 /// <param name="Term">The term in which this node leads.</param>
 /// <param name="NotAfter">Reading starts after the last entry whose index and term do not exceed this bound.</param>
-/// <param name="UpTo">Stop after the batch with this entry, which is already applied.</param>
+/// <param name="UpTo">Reading stops after the batch that contains this index. The index must already be applied.</param>
 /// <param name="MaxBytes">Maximum bytes of entries; a larger batch is returned alone.</param>
 public readonly record struct LogFetchRequest(NodeId Follower, long Term, EntryId NotAfter, long UpTo, int MaxBytes);
 

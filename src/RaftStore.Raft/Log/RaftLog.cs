@@ -3,7 +3,7 @@ namespace RaftStore.Raft.Log;
 /// <summary>The in-memory part of the log. It holds all entries that are not yet applied or not yet durable, plus a window of older batches for lagging
 /// followers. Entries are stored in sealed batches.</summary>
 /// <remarks> Invariants: the batches are contiguous from <see cref="Base"/> onwards, their terms and cluster times never decrease, <see cref="Base"/> ≤ applied
-/// ≤ last, and applied is the end of a batch. A batch that was applied is never truncated, and only batches that are applied and durable are evicted.
+/// ≤ last, and applied is the end of a batch. An applied batch is never truncated. A batch is evicted only once it is applied and durable.
 /// </remarks>
 internal sealed class RaftLog
 {
@@ -96,7 +96,7 @@ internal sealed class RaftLog
     /// <summary>True if this log holds the given entry as the end of a batch, or as <see cref="Base"/>.</summary>
     public bool HoldsBoundary(EntryId entry) => entry.Index >= Base.Index && LastBoundary(entry.Index, entry.Term) == entry;
 
-    /// <summary>The last batch end whose index and term do not exceed the arguments; null if that entry is no longer in memory.</summary>
+    /// <summary>Finds the last batch that ends at or below the given index and term. Returns its last entry; null if no longer in memory.</summary>
     public EntryId? LastBoundary(long index, long term)
     {
         // Indexes and terms never decrease along the log, so the matching batches form a prefix.
@@ -174,10 +174,10 @@ internal sealed class RaftLog
         Invariant.Check(AppliedIndex == index, $"cannot apply up to {index}: the batch ends in {AppliedIndex}");
     }
 
-    /// <summary>Evicts the oldest applied batches beyond the catch-up window. Only durable batches are evicted, so that followers can still get them.</summary>
+    /// <summary>Evicts the oldest applied batches beyond the catch-up window. Only durable batches are evicted, so they can be reread from disk.</summary>
     /// <param name="durableIndex">The last entry in the log on disk.</param>
-    /// <param name="replicatedIndex">The last entry that no follower needs any more. Entries up to this index may use only a small part of the window.
-    /// Long-lived memory survives young-generation garbage collections, so it costs several times its size.</param>
+    /// <param name="replicatedIndex">Every follower has the entries up to this index. Such entries may use only a small part of the window, because memory that
+    /// survives young-generation garbage collections costs several times its size.</param>
     public void Evict(long durableIndex, long replicatedIndex = 0)
     {
         long last = Math.Min(AppliedIndex, durableIndex);

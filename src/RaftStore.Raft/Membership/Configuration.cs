@@ -19,7 +19,7 @@ public sealed class Configuration
 
     /// <summary>Creates any configuration.</summary>
     /// <param name="voters">The voters of this configuration.</param>
-    /// <param name="outgoing">During a change, all voters before the change, whether they stay or leave. Otherwise empty.</param>
+    /// <param name="outgoing">In a joint configuration: all old voters, including those that stay. Otherwise empty.</param>
     /// <param name="learners">The members that receive the log but do not vote.</param>
     /// <param name="nextId">The id for the next member. If necessary, it is raised to the highest id in use plus one.</param>
     /// <exception cref="ArgumentException">There is no voter, an id is 0, two different members have the same id, or a name occurs twice.</exception>
@@ -48,19 +48,19 @@ public sealed class Configuration
     /// <summary>The ids of the voters before the current change, in order; empty if no change is in progress.</summary>
     public ImmutableArray<NodeId> OutgoingIds { get; }
 
-    /// <summary>All members with a vote: <see cref="VoterIds"/> and <see cref="OutgoingIds"/>, each once, in order.</summary>
+    /// <summary>All members with a vote: the sorted union of <see cref="VoterIds"/> and <see cref="OutgoingIds"/>.</summary>
     public ImmutableArray<NodeId> AllVoterIds { get; }
 
     /// <summary>Members without a vote, in order of their ids.</summary>
     public ImmutableArray<Member> Learners { get; }
 
-    /// <summary>The id of the next member. It never decreases, so no id is reused.</summary>
+    /// <summary>The id for the next member to be added. It never decreases, so no id is reused.</summary>
     public NodeId NextId { get; }
 
     /// <summary>True during a change of voters, when decisions need two majorities.</summary>
     public bool IsJoint => !OutgoingIds.IsEmpty;
 
-    /// <summary>True if <paramref name="id"/> has a vote, even if only until the current change ends.</summary>
+    /// <summary>True if <paramref name="id"/> is a voter, including an outgoing voter of a joint configuration.</summary>
     public bool IsVoter(NodeId id) => AllVoterIds.BinarySearch(id) >= 0;
 
     /// <summary>True if <paramref name="id"/> has a vote and keeps it after the current change.</summary>
@@ -69,7 +69,7 @@ public sealed class Configuration
     /// <summary>True if <paramref name="id"/> belongs to the cluster.</summary>
     public bool IsMember(NodeId id) => _ids.BinarySearch(id) >= 0;
 
-    /// <summary>True if <paramref name="id"/> belongs to the cluster without a vote.</summary>
+    /// <summary>True if <paramref name="id"/> is a non-voting member.</summary>
     public bool IsLearner(NodeId id) => IsMember(id) && !IsVoter(id);
 
     /// <summary>True if <paramref name="id"/> is the only voter.</summary>

@@ -7,8 +7,8 @@ namespace RaftStore.Raft.Membership;
 /// <param name="ClientAddress">URL where clients reach it; empty if not known yet.</param>
 public sealed record Member(NodeId Id, string Name, string PeerAddress, string ClientAddress)
 {
-    /// <summary>The random id of the data directory that claimed this member's id; 0 if unclaimed. A second directory cannot claim the same member id, because
-    /// it would lack the entries that the first directory acknowledged.</summary>
+    /// <summary>The random id of the data directory that claimed this member's id; 0 if unclaimed. A second directory may not claim the same member id, because
+    /// that directory would lack the entries that the member has acknowledged.</summary>
     public ulong Instance { get; init; }
 
     /// <summary>If true, the leader promotes this learner to a voter once it has caught up. Has no meaning for a voter.</summary>

@@ -61,7 +61,7 @@ public enum MembershipStatus
     /// <summary>The learner is too far behind, or does not respond.</summary>
     NotCaughtUp,
 
-    /// <summary>Too few of the remaining voters respond now, or only one of two voters would remain.</summary>
+    /// <summary>Too few of the remaining voters are responding, or only one voter would remain.</summary>
     WouldLoseQuorum,
 
     /// <summary>No voter would remain.</summary>
@@ -73,7 +73,7 @@ public enum MembershipStatus
 
 /// <summary>The result of a membership change request.</summary>
 /// <param name="Status">Whether the change has started, or why not.</param>
-/// <param name="Member">The member concerned; for an added learner, its new id.</param>
+/// <param name="Member">The id of the affected member, or of the new learner.</param>
 /// <param name="Index">The entry that started the change. Set only if appended.</param>
 /// <param name="Term">That entry's term. Set only if appended.</param>
 public readonly record struct MembershipResult(MembershipStatus Status, NodeId Member, long Index, long Term);

@@ -26,7 +26,7 @@ internal static class MessageChecks
         _ => false,
     };
 
-    // Only a node that has never seen a term can send term 0, and then only to refuse a pre-vote.
+    // Term 0 is valid only in a pre-vote rejection, which comes from a node that has never seen an election.
     private static bool IsTerm(Message message) => message.Term <= Highest && message.Term >= (message is PreVoteResponse ? 0 : 1);
 
     private static bool IsValid(AppendEntries append)

@@ -33,12 +33,12 @@ public sealed record VoteResponse(NodeId From, NodeId To, long Term, bool VoteGr
 public sealed record AppendEntries(NodeId From, NodeId To, long Term, EntryId PrevLog, ImmutableArray<EntryBatch> Batches, long LeaderCommit)
     : Message(From, To, Term);
 
-/// <summary>The response to <see cref="AppendEntries"/>; a success is sent only once the entries it acknowledges are durable.</summary>
+/// <summary>The response to <see cref="AppendEntries"/>; a success response is sent only once the acknowledged entries are durable.</summary>
 /// <param name="Success">True if the follower has the entry at <paramref name="PrevLogIndex"/>, and the request's entries are durable.</param>
 /// <param name="PrevLogIndex">The index of the request's PrevLog, which identifies the request.</param>
-/// <param name="MatchIndex">On success, the last entry in the request, or the request's PrevLog if it had no entries. Never a later entry, because the request
-/// may be an old one that arrived late.</param>
-/// <param name="Hint">On refusal, the follower's last entry that can match the leader's log. No later entry matches. The hint's term lets the leader skip a
+/// <param name="MatchIndex">On success, the last entry in the request, or the request's PrevLog if it had no entries. Later entries are never acknowledged,
+/// because the request may be stale.</param>
+/// <param name="Hint">On rejection, the follower's last entry that may match the leader's log. No later entry matches. The hint's term lets the leader skip a
 /// whole term per round trip (thesis §3.5, the optimisation that backtracks by terms).</param>
 public sealed record AppendEntriesResponse(NodeId From, NodeId To, long Term, bool Success, long PrevLogIndex, long MatchIndex, EntryId Hint)
     : Message(From, To, Term);
@@ -47,10 +47,10 @@ public sealed record AppendEntriesResponse(NodeId From, NodeId To, long Term, bo
 /// <param name="LeaderCommit">The lower of the commit index and the receiver's match index, because a heartbeat has no log consistency check. If the receiver's
 /// log ends before this index, the receiver has lost entries that it acknowledged, and it stops.</param>
 /// <param name="ReadRound">The confirmation round; 0 if the heartbeat needs no response.</param>
-/// <param name="EchoedStampMs">The receiver's own monotonic time, from its last heartbeat response, or -1.</param>
+/// <param name="EchoedStampMs">The timestamp from the receiver's last heartbeat response, on the receiver's monotonic clock; -1 for none.</param>
 /// <param name="QuorumAgeMs">How long ago the leader last had contact with a quorum, measured when the heartbeat was sent.</param>
-/// <param name="CommitAtEcho">The leader's full commit index. The receiver commits up to this index, as far as its log is known to match. Once the receiver has
-/// applied this index, its staleness is at most now − <paramref name="EchoedStampMs"/> + <paramref name="QuorumAgeMs"/>.</param>
+/// <param name="CommitAtEcho">The leader's uncapped commit index. The receiver commits up to this index, but only entries known to match the leader's log. Once
+/// the receiver has applied this index, its staleness is at most now − <paramref name="EchoedStampMs"/> + <paramref name="QuorumAgeMs"/>.</param>
 public sealed record Heartbeat(NodeId From, NodeId To, long Term, long LeaderCommit, long ReadRound, long EchoedStampMs, long QuorumAgeMs, long CommitAtEcho)
     : Message(From, To, Term)
 {
@@ -62,8 +62,8 @@ public sealed record Heartbeat(NodeId From, NodeId To, long Term, long LeaderCom
 /// <summary>The response to <see cref="Heartbeat"/>.</summary>
 /// <param name="ReadRound">The round of the acknowledged heartbeat.</param>
 /// <param name="StampMs">The sender's monotonic time when it responded; the leader only echoes this value.</param>
-/// <param name="AppliedIndex">The sender's applied index. The leader reports it in its status, and uses it to detect that the follower no longer needs a
-/// snapshot. It does not affect commits.</param>
+/// <param name="AppliedIndex">The sender's applied index. The leader shows this index in its status, and uses it to detect that the follower no longer needs a
+/// snapshot. The index does not affect commits.</param>
 public sealed record HeartbeatResponse(NodeId From, NodeId To, long Term, long ReadRound, long StampMs, long AppliedIndex) : Message(From, To, Term)
 {
     /// <summary>Whether the sender has log space and memory left.</summary>
@@ -98,8 +98,8 @@ public sealed record InstallSnapshot(NodeId From, NodeId To, long Term, Snapshot
     public bool IsLast => OffsetBytes + Data.Length == Snapshot.LengthBytes;
 }
 
-/// <summary>The response to <see cref="InstallSnapshot"/>. If it reports the whole file's length and <see cref="IsChecking"/> is false, the snapshot was
-/// installed or was not needed.</summary>
+/// <summary>The response to <see cref="InstallSnapshot"/>. The transfer is complete once the offset equals the file's length and <see cref="IsChecking"/> is
+/// false. The snapshot was then installed, or was not needed.</summary>
 /// <param name="LastIncluded">The snapshot that this response is about.</param>
 /// <param name="NextOffsetBytes">How many contiguous bytes of the file the receiver has. The sender continues at this offset, even after a lost
 /// connection.</param>

@@ -6,8 +6,8 @@ namespace RaftStore.Raft.Reads;
 internal readonly record struct CheckedRead(NodeId From, ReadId Id, long Index);
 
 /// <summary>The reads that are waiting for this leader to confirm its leadership (thesis §6.4). A read joins the first round that starts after the read
-/// arrived. It never joins a running round, because a newer leader may have been elected since that round's responses were sent. A read is confirmed once a
-/// majority responds to its round or to a later round.</summary>
+/// arrived. A read never joins a running round: that round's responses may predate the election of a newer leader. A read is confirmed once a majority responds
+/// to its round or to a later round.</summary>
 internal sealed class ReadIndexQueue(int maxReads)
 {
     private readonly List<CheckedRead> _waiting = [];
@@ -19,7 +19,7 @@ internal sealed class ReadIndexQueue(int maxReads)
     /// <summary>The number of waiting reads.</summary>
     public int Count => _waiting.Count + _inRound.Count;
 
-    /// <summary>True if reads are waiting for a round and no round with reads is running.</summary>
+    /// <summary>True if reads are waiting for a new round, and all reads of earlier rounds are finished.</summary>
     public bool WantsRound => _waiting.Count > 0 && _inRound.Count == 0;
 
     /// <summary>Adds a read.</summary>
@@ -48,8 +48,8 @@ internal sealed class ReadIndexQueue(int maxReads)
         return position >= 0;
     }
 
-    /// <summary>Starts the next round and gives the waiting reads <paramref name="readIndex"/>, the current commit index. The index is null until an entry of
-    /// this term is committed. The reads then keep waiting, because the commit index may not yet cover entries that an earlier leader served.</summary>
+    /// <summary>Starts the next round, and assigns <paramref name="readIndex"/> (the current commit index) to the waiting reads. The argument is null until an
+    /// entry of this term is committed. While it is null, the reads keep waiting, because the commit index may still be out of date.</summary>
     public void StartRound(long? readIndex)
     {
         Round++;
@@ -66,7 +66,7 @@ internal sealed class ReadIndexQueue(int maxReads)
         _waiting.Clear();
     }
 
-    /// <summary>Removes one confirmed read, given that a majority has responded to <paramref name="round"/>.</summary>
+    /// <summary>Removes one confirmed read. A majority must have responded to <paramref name="round"/>.</summary>
     public bool TryTakeConfirmed(long round, out CheckedRead read)
     {
         if (_inRound.TryPeek(out (long Round, CheckedRead Read) first) && first.Round <= round)

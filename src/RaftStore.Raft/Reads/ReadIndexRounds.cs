@@ -39,8 +39,8 @@ internal sealed class ReadIndexRounds
     public bool TryAdd(NodeId from, ReadId id) => _reads.TryAdd(from, id);
 
     /// <summary>Confirms a follower's read without a round, if the follower and this leader form a quorum, as in a cluster of three voters.</summary>
-    /// <remarks>The follower still followed this leader after the read began. A newer leader would have needed a vote from the follower or from this leader. So
-    /// this leader has every write that was acknowledged before the read.</remarks>
+    /// <remarks>The request proves that the follower was still in this term after the read began. A newer leader would have needed a vote from the follower or
+    /// from this leader. So this leader has every write that was acknowledged before the read.</remarks>
     public void ConfirmFollowerReads(bool hasCommittedInTerm)
     {
         while (hasCommittedInTerm && _reads.TryTakeWaiting(_isConfirmedByRequest, out CheckedRead read))
@@ -89,8 +89,7 @@ internal sealed class ReadIndexRounds
 
         if (response.ReadRound >= follower.AcknowledgedRound)
         {
-            // Accept the reported values even if they are lower. After a restart, a node's clock may start from zero, and its disk may lack entries it had
-            // applied.
+            // Accept the reported values even if they have decreased. After a restart, a node's clock may start from zero, and its applied index may be lower.
             follower.StampMs = response.StampMs;
             follower.AppliedIndex = response.AppliedIndex;
             follower.Inflight.ArrivedTo(response.AppliedIndex);
@@ -110,8 +109,8 @@ internal sealed class ReadIndexRounds
         return true;
     }
 
-    /// <summary>Releases each read once a majority has responded to the read's round or to a later round. The leader counts itself without waiting for its
-    /// disk, because it knows its own term.</summary>
+    /// <summary>Releases each read once a majority has responded to the read's round or to a later round. The leader counts itself at once, because confirming
+    /// its own term needs no disk write.</summary>
     public void ReleaseConfirmed()
     {
         long confirmed = ConfirmedRound();
@@ -143,8 +142,8 @@ internal sealed class ReadIndexRounds
         }
     }
 
-    /// <summary>The latest time at which a quorum is known to have followed this leader, in monotonic milliseconds; -1 if there is none yet. This is the start
-    /// time of a round. The round's responses may arrive much later.</summary>
+    /// <summary>The start time of the newest round that a quorum acknowledged, in monotonic milliseconds; -1 if there is none yet. This node was still the
+    /// leader at that time. The responses may have arrived much later.</summary>
     public long QuorumContactMs() => _replicator.ReachedByMajority(_state.NowMs, static follower => follower.ProvenContactMs);
 
     private long ConfirmedRound() => _replicator.ReachedByMajority(_reads.Round, static follower => follower.AcknowledgedRound);

@@ -58,7 +58,7 @@ internal sealed class RemoteReads(CoreState state)
         _pending.RemoveRange(0, overdue);
     }
 
-    /// <summary>Fails all pending reads, because this node no longer follows the leader that it asked.</summary>
+    /// <summary>Fails all pending reads, because the leader that received the requests is no longer this node's leader.</summary>
     public void FailAll()
     {
         foreach (PendingRead pending in _pending)

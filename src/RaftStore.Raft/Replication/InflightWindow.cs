@@ -16,7 +16,7 @@ internal sealed class InflightWindow(RaftOptions options)
     /// <summary>Unacknowledged messages.</summary>
     public int Count => _unacknowledged.Count;
 
-    /// <summary>Messages that may not have arrived yet.</summary>
+    /// <summary>The number of messages that may not have reached the follower yet.</summary>
     public int InTransit => _inTransit.Count;
 
     /// <summary>The maximum size of the next message in bytes; 0 or less if none may be sent. An empty window allows any size.</summary>
@@ -30,7 +30,7 @@ internal sealed class InflightWindow(RaftOptions options)
         Bytes += bytes;
     }
 
-    /// <summary>Records that the follower has received all entries up to <paramref name="index"/>, which may not be durable yet.</summary>
+    /// <summary>Records that the follower has received all entries up to <paramref name="index"/>. The entries may not be durable yet.</summary>
     public void ArrivedTo(long index)
     {
         while (_inTransit.TryPeek(out long first) && first <= index)

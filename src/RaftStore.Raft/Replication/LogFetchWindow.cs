@@ -12,7 +12,7 @@ internal sealed class LogFetchWindow(RaftOptions options)
     /// <summary>Bytes held.</summary>
     public long Bytes => _entries?.UnappliedBytes ?? 0;
 
-    /// <summary>True if more entries should be prefetched, so that they are ready when the buffered entries have been sent.</summary>
+    /// <summary>True if the buffer is running low, so more entries should be prefetched.</summary>
     public bool IsLow => Bytes < options.LogFetchBytes;
 
     /// <summary>The fetched entries, starting with the batch at <paramref name="index"/>; null if that batch is not buffered. Earlier entries are
@@ -33,7 +33,7 @@ internal sealed class LogFetchWindow(RaftOptions options)
         return entries;
     }
 
-    /// <summary>Builds the request for the entries after the given entry; null if the same request is already in progress.</summary>
+    /// <summary>Builds a request to fetch the entries after <paramref name="notAfter"/>; null if the same request is already in progress.</summary>
     public LogFetchRequest? Request(NodeId follower, long term, EntryId notAfter, long upTo)
     {
         if (_pending?.NotAfter.Index == notAfter.Index)

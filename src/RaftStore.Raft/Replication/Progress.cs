@@ -7,9 +7,9 @@ namespace RaftStore.Raft.Replication;
 /// <item>Probe → Replicate: the follower accepted a probe, so its log matches up to there.</item>
 /// <item>Replicate → Probe: the follower refused a request, or the connection broke.</item>
 /// <item>Probe or Replicate → Snapshot: the follower needs entries that the log on disk no longer holds.</item>
-/// <item>Snapshot → Probe: the transfer ended, or the follower reports that it has applied the purged entries.</item> </list> An open connection loses nothing,
-/// however slow it is. So the leader never resends entries just because a follower is silent. It first sends an empty AppendEntries, and the response shows
-/// what was lost. </remarks>
+/// <item>Snapshot → Probe: the transfer ended, or the follower reports that it has applied the purged entries.</item> </list> An open connection may be slow,
+/// but never loses messages. So the leader never resends entries just because a follower is silent. The leader first sends an empty AppendEntries, whose
+/// response shows whether entries were lost. </remarks>
 internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
 {
     // The outstanding probe: its last entry (or PrevLog, for an empty probe) and its size in bytes. Null until the probe is sent.
@@ -32,7 +32,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// <summary>nextIndex of Figure 2: where the next message begins. In Replicate it runs ahead of the acknowledged entries.</summary>
     public long NextIndex { get; private set; } = nextIndex;
 
-    /// <summary>An upper bound on the term of the last matching entry. It is used while the leader searches its log on disk for that entry.</summary>
+    /// <summary>An upper bound on the term of the last entry that both logs share. Used while the leader searches its log on disk for that entry.</summary>
     public long MaxTerm => State == ProgressState.Probe ? _maxTerm : long.MaxValue;
 
     /// <summary>The last entry sent to the follower, or the PrevLog of a message without entries. An empty AppendEntries uses this entry as its
@@ -48,7 +48,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// <summary>When the follower last sent a message in this term, in monotonic milliseconds; -1 if never.</summary>
     public long LastContactMs { get; set; } = -1;
 
-    /// <summary>The start time of the follower's newest acknowledged round; -1 for none. The follower followed this leader at least until then.</summary>
+    /// <summary>The start time of the follower's newest acknowledged round; -1 for none. The follower was still in this term at that time.</summary>
     public long ProvenContactMs { get; set; } = -1;
 
     /// <summary>The newest ReadIndex round that the follower acknowledged; 0 for none.</summary>
@@ -57,7 +57,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// <summary>The timestamp in the follower's last heartbeat response; -1 before the first response.</summary>
     public long StampMs { get; set; } = -1;
 
-    /// <summary>The newest commit index sent to the follower. A heartbeat repeats it if that message is lost.</summary>
+    /// <summary>The newest commit index sent to the follower. If the message is lost, a heartbeat repeats the index.</summary>
     public long SentCommitIndex { get; set; }
 
     /// <summary>The last applied index that the follower reported.</summary>
@@ -139,8 +139,8 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
 
     /// <summary>In Probe: records that the follower has applied <paramref name="entry"/>. The logs match up to that entry, even if it is not durable on the
     /// follower yet.</summary>
-    /// <param name="unacknowledged">The bytes that the follower has not acknowledged, as far as this leader knows. They count towards the window again.
-    /// Otherwise the leader would send another window of entries after each lost connection, and all of them would wait for the follower's disk.</param>
+    /// <param name="unacknowledged">The bytes that the follower has not acknowledged, as far as this leader knows. These bytes count towards the in-flight
+    /// window again. Otherwise each reconnect would queue another full window of entries for the follower's disk.</param>
     public void HasApplied(EntryId entry, long unacknowledged)
     {
         long index = entry.Index;
@@ -165,7 +165,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         _ => false,
     };
 
-    /// <summary>Probes from <paramref name="nextIndex"/> onwards for the point where the logs match. Messages in flight count as lost.</summary>
+    /// <summary>Starts probing at <paramref name="nextIndex"/> to find where the logs match. Messages in flight count as lost.</summary>
     public void BecomeProbe(long nextIndex)
     {
         State = ProgressState.Probe;
@@ -183,7 +183,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         Fetched.Clear();
     }
 
-    /// <summary>Waits until a snapshot has brought the follower to <paramref name="leastIndex"/>, where the log on disk begins.</summary>
+    /// <summary>Enters the Snapshot state until the follower reaches <paramref name="leastIndex"/>, where the leader's log on disk begins.</summary>
     public void BecomeSnapshot(long leastIndex)
     {
         State = ProgressState.Snapshot;
@@ -202,7 +202,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         }
     }
 
-    /// <summary>True if the follower was removed, and either it has applied its removal or two maximum election timeouts have passed.</summary>
+    /// <summary>True once a removed follower has applied its removal, or two maximum election timeouts after the removal.</summary>
     public bool CanBeDropped(long nowMs) => _leftAtIndex >= 0 && (AppliedIndex >= _leftAtIndex || nowMs - _leftMs > 2L * options.MaxElectionTimeoutMs);
 
     /// <summary>True if a response is so late that the leader should send an empty AppendEntries.</summary>

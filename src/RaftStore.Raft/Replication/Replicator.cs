@@ -46,8 +46,8 @@ internal sealed class Replicator
         return null;
     }
 
-    /// <summary>Adopts the active configuration. New members are probed from the end of the log. Members that left keep receiving entries until they have
-    /// applied the entry that removed them.</summary>
+    /// <summary>Adopts the active configuration. New members are probed from the end of the log. A removed member keeps receiving entries until it has applied
+    /// its removal.</summary>
     public void Reconfigure()
     {
         Configuration configuration = _state.Configuration;
@@ -106,7 +106,7 @@ internal sealed class Replicator
     }
 
     /// <summary>True if the logs of a majority can take more entries. Once any member's log is full, a follower counts only if it has responded recently and is
-    /// nearly caught up. A lagging follower will need its reported space for the missing entries.</summary>
+    /// nearly caught up. A lagging follower does not count, because catching up will use its free space.</summary>
     public bool HasCapacityOnMajority()
     {
         bool isAnyFull = !_state.Capacity.InLog;
@@ -254,8 +254,8 @@ internal sealed class Replicator
         }
     }
 
-    // If a follower has applied every entry before its NextIndex, the logs match up to there. While the follower's disk hangs, its applied index is the only
-    // evidence of a match, because the follower cannot acknowledge the probe.
+    // If a follower has applied every entry before its NextIndex, the logs match up to there. A follower whose disk hangs cannot acknowledge the probe, so its
+    // applied index is the only evidence of a match.
     private void ResumeAfterApplied(Progress follower)
     {
         long applied = follower.AppliedIndex;
@@ -310,7 +310,7 @@ internal sealed class Replicator
     }
 
     // The hint is the follower's last entry that can match. The leader backs up to its own last entry whose index and term do not exceed the hint. Each round
-    // skips a whole term of one of the logs (thesis §3.5).
+    // trip skips a whole term in the leader's or the follower's log (thesis §3.5).
     private void BackUp(Progress follower, AppendEntriesResponse refusal)
         => ProbeNotAfter(follower, new EntryId(Math.Min(refusal.Hint.Index, refusal.PrevLogIndex - 1), refusal.Hint.Term));
 
@@ -328,8 +328,8 @@ internal sealed class Replicator
         follower.BecomeProbe(Math.Max(agreed?.Index ?? 0, follower.MatchIndex) + 1);
     }
 
-    // The empty request follows all entries sent so far. A success acknowledges those entries, and a rejection makes the leader resend any lost entries. On a
-    // slow link, where everything is still in flight, the request costs a hundred bytes and nothing is sent twice.
+    // The empty request's PrevLog is the last entry sent. A success acknowledges all sent entries, and a rejection makes the leader resend the lost entries. On
+    // a slow link, where everything is still in flight, the request costs a hundred bytes and nothing is sent twice.
     private void SendEmptyAppend(Progress follower)
     {
         _state.Output.Send(new AppendEntries(_state.Id, follower.Id, _state.Term, follower.Frontier, [], _state.CommitIndex));

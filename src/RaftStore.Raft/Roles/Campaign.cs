@@ -4,7 +4,7 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Roles;
 
-/// <summary>The logic shared by pre-votes and elections. It sends a request to every other voter, and retries until it has a majority or times out.</summary>
+/// <summary>The logic shared by pre-votes and elections. A campaign sends a request to every other voter, and retries until it wins or times out.</summary>
 internal sealed class Campaign
 {
     private readonly CoreState _state;

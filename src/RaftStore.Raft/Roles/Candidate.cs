@@ -3,8 +3,8 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Roles;
 
-/// <summary>Campaigns in a new term (thesis §3.4). The candidate counts its own vote and sends its requests only once that vote is durable. Otherwise the node
-/// could crash and then vote for another node in the same term.</summary>
+/// <summary>Campaigns in a new term (thesis §3.4). The candidate waits until its own vote is durable before it counts that vote or sends any request. Otherwise
+/// the node could crash and then vote for another node in the same term.</summary>
 internal sealed class Candidate : Role
 {
     private readonly Campaign _campaign;

@@ -12,7 +12,7 @@ internal sealed class Follower(CoreState state) : Role(state)
     private NodeId _leader;
     private long _leaderContactMs = -1;
 
-    // The last index up to which this log is known to match the leader's; 0 before the first matching AppendEntries.
+    // This log is known to match the leader's log up to this index; 0 before the first matching AppendEntries.
     private long _matchIndex;
 
     // The highest commit index that this leader has reported. It may be ahead of the entries that have arrived.
@@ -39,7 +39,7 @@ internal sealed class Follower(CoreState state) : Role(state)
         if (!_leader.IsNone && _leader != leader)
         {
             // A term has one leader, so one of the two senders is an impostor. If only the new sender is a known member, follow the new sender. But do not
-            // switch if the impostor has already sent entries, because their index and term cannot be told apart from the real leader's.
+            // switch if the impostor has already sent entries: by index and term, they would look like the real leader's entries.
             if (State.Knows(_leader) || !State.Knows(leader) || State.Log.Last.Term == State.Term)
             {
                 return false;
@@ -160,7 +160,7 @@ internal sealed class Follower(CoreState state) : Role(state)
             return;
         }
 
-        // Acknowledge only PrevLog and the entries in this request, even if the log has more: the request may be an old one that arrived late (thesis §3.5).
+        // Acknowledge only PrevLog and the entries in this request, even if the log has more: the request may be stale (thesis §3.5).
         long matchIndex = append.Batches.IsDefaultOrEmpty ? prev.Index : append.Batches[^1].LastIndex;
         _matchIndex = Math.Max(_matchIndex, matchIndex);
         _ackPrevLogIndex = prev.Index;
@@ -168,8 +168,8 @@ internal sealed class Follower(CoreState state) : Role(state)
         LearnCommit(append.LeaderCommit);
     }
 
-    /// <summary>Adopts the leader's commit index, as far as this log is known to match. The entries need not be durable here, so a node whose disk hangs still
-    /// serves reads.</summary>
+    /// <summary>Adopts the leader's commit index, capped at the last entry known to match the leader's log. The entries need not be durable here, so a node
+    /// whose disk hangs still serves reads.</summary>
     public void LearnCommit(long leaderCommit)
     {
         _leaderCommit = Math.Max(_leaderCommit, leaderCommit);
@@ -240,8 +240,8 @@ internal sealed class Follower(CoreState state) : Role(state)
 
     private void OnHeartbeat(Heartbeat heartbeat)
     {
-        // A heartbeat has no log consistency check. Its LeaderCommit is at most what this node acknowledged in this term, and those entries have stayed in the
-        // log since. So they are durable here, unless the disk has lost them.
+        // A heartbeat has no log consistency check. Its LeaderCommit covers only entries that this node acknowledged in this term. Such entries are never
+        // truncated within the term, so they must be durable here unless the disk has lost them.
         if (heartbeat.LeaderCommit > State.Durability.DurableIndex)
         {
             throw new LostEntriesException(heartbeat.From, State.Term, heartbeat.LeaderCommit, State.Durability.DurableIndex);

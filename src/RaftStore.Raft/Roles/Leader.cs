@@ -106,7 +106,7 @@ internal sealed class Leader : Role
 
         State.LeaderSeenMs = State.NowMs;
 
-        // A leader whose own disk hangs cannot count itself for a commit, so it transfers leadership, unless it is the only voter.
+        // A leader whose disk hangs cannot count towards a commit quorum. It transfers leadership, unless it is the only voter.
         if (State.IsDiskStuck && !State.Configuration.IsSoleVoter(State.Id))
         {
             _transfer.SendTimeoutNowToBest();
@@ -319,7 +319,7 @@ internal sealed class Leader : Role
         }
     }
 
-    // A busy leader may apply later than its followers. The leader's state then lacks entries that can already be read elsewhere.
+    // A busy leader may apply entries later than its followers do. The leader's state then lacks writes that are already visible on other nodes.
     private long FreshAsOfMs() => IsEstablished && State.Log.AppliedIndex >= State.CommitIndex ? _rounds.QuorumContactMs() : -1;
 
     private bool HasQuorumContact() => State.NowMs - _replicator.ReachedByMajority(State.NowMs, _contactMs) < State.Options.MinElectionTimeoutMs;
@@ -338,8 +338,8 @@ internal sealed class Leader : Role
         return new Follower(State);
     }
 
-    // A removed leader steps down once its removal is committed (thesis §4.2.2). A learner steps down once the first entry of its term is committed. The leader
-    // does not count itself in the quorum for that commit. The voter with the longest log takes over without waiting for a timeout.
+    // A removed leader steps down once its removal is committed (thesis §4.2.2). An elected learner steps down once the first entry of its term is committed.
+    // In both cases, the leader does not count towards the commit quorum. The voter with the longest log takes over without waiting for a timeout.
     private Role StepDownIfNotVoter()
     {
         if (State.IsVoter || !HasCommittedInTerm || State.ConfigurationIndex > State.CommitIndex)

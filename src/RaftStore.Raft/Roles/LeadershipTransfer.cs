@@ -8,7 +8,7 @@ namespace RaftStore.Raft.Roles;
 /// once. If no other leader appears within a minimum election timeout, the transfer is aborted.</summary>
 internal sealed class LeadershipTransfer(CoreState state, Replicator replicator)
 {
-    /// <summary>The delay between two transfers caused by a lack of capacity, in maximum election timeouts. Proposals are refused during a transfer.</summary>
+    /// <summary>A leader without capacity waits this many maximum election timeouts between transfers, which block proposals.</summary>
     private const int SearchPauseTimeouts = 5;
 
     private long _nextSearchMs = long.MaxValue;
@@ -72,13 +72,13 @@ internal sealed class LeadershipTransfer(CoreState state, Replicator replicator)
         }
     }
 
-    /// <summary>Starts a transfer if this leader lacks capacity and another voter has capacity. Otherwise this node stays leader, because reads and deletes
-    /// need a leader.</summary>
+    /// <summary>Starts a transfer if this leader lacks capacity and another voter has capacity. If no voter has capacity, this node stays leader, so that reads
+    /// and deletes still work.</summary>
     public void TransferIfShortOfCapacity()
     {
         if (state.Capacity.IsEnough || _nextSearchMs == long.MaxValue)
         {
-            // Members with the same data run out of capacity together. Wait two heartbeat intervals, until every member has reported its capacity.
+            // Members hold the same data, so they tend to run out of capacity together. Wait two heartbeat intervals for their capacity reports.
             _nextSearchMs = state.Capacity.IsEnough ? long.MaxValue : state.NowMs + (2L * state.Options.HeartbeatIntervalMs);
         }
         else if (state.NowMs >= _nextSearchMs && Best() is { Capacity.IsEnough: true, MayLead: true } successor)

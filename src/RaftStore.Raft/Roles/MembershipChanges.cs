@@ -39,7 +39,7 @@ internal sealed class MembershipChanges(CoreState state, Replicator replicator)
         };
     }
 
-    /// <summary>The next automatic change, which either ends a committed joint configuration or promotes a learner. Null if there is none.</summary>
+    /// <summary>The next automatic change: leaving a committed joint configuration, or promoting a learner. Null if there is none.</summary>
     public Configuration? NextAutomaticChange(bool hasCommittedInTerm)
     {
         if (!hasCommittedInTerm || state.ConfigurationIndex > state.CommitIndex)
@@ -188,7 +188,7 @@ internal sealed class MembershipChanges(CoreState state, Replicator replicator)
     private static bool IsTaken(Member member, string name, string peerAddress) => member.Name == name
         || (peerAddress.Length > 0 && member.PeerAddress == peerAddress);
 
-    // True if a majority of these voters respond. Otherwise the change itself might commit, but no later entry could.
+    // True if a majority of these voters respond. Without that majority, the change might commit but the cluster would then be stuck.
     private bool CanCommit(NodeId[] voters) => voters.Count(IsResponsive) >= Majority.Of(voters.Length);
 
     private bool IsResponsive(NodeId voter) => voter == state.Id

@@ -4,8 +4,8 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Roles;
 
-/// <summary>One role of Figure 3.3. An instance lives as long as the node plays that role in one term, and holds the state that only this role needs. Each
-/// input method returns the node's next role, which may be the same instance.</summary>
+/// <summary>One role of Figure 3.3. Each instance holds the role-specific state, and is replaced when the role or the term changes. Each input method returns
+/// the node's next role, which may be the same instance.</summary>
 /// <remarks>Terms are handled before a role sees a message, so every message here is of the current term.</remarks>
 internal abstract class Role(CoreState state)
 {

@@ -3,12 +3,12 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Roles;
 
-/// <summary>Decides how a node votes. The rules are the same in every role. The role only decides whether the node is in contact with a leader.</summary>
+/// <summary>Decides how a node votes. The rules are the same in every role; only the check for contact with a leader differs.</summary>
 internal static class VoteRules
 {
     /// <summary>Responds to a pre-vote (thesis §9.6). It changes no state. In particular, it does not update the time of the last contact with a
     /// leader.</summary>
-    /// <param name="mayGrant">False if the real vote would be refused too, because there is a leader or the candidate's term would not be accepted.</param>
+    /// <param name="mayGrant">False if a real vote request would be rejected: there is a leader, or the candidate's term is not acceptable.</param>
     public static void Respond(PreVoteRequest request, CoreState state, bool mayGrant)
     {
         bool couldVote = request.Term > state.Term

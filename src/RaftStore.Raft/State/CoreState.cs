@@ -59,8 +59,8 @@ internal sealed class CoreState
     // This node's removal is not committed yet, so it is still a voter in the last committed configuration (thesis §4.2.2 and its Figure 4.6).
     private bool IsLeaving => ConfigurationIndex > CommitIndex && ConfigurationAt(CommitIndex).IsVoter(Id);
 
-    // A learner campaigns as a last resort, because its log may be newer than the voters' logs. A voter that has the learner's uncommitted promotion needs the
-    // learner's vote, but the learner does not vote for an older log. A long time without a leader shows that the voters cannot win an election.
+    // A learner campaigns as a last resort, after a long time without a leader. Suppose a voter's log contains the learner's uncommitted promotion. That voter
+    // needs the learner's vote, but does not get it if the learner's log is newer. The voters may then be unable to elect a leader.
     private bool IsLastResort => IsLongWithoutLeader && ConfigurationIndex > 0 && Configuration.IsLearner(Id);
 
     public HardState HardState { get; private set; }
@@ -84,7 +84,7 @@ internal sealed class CoreState
     /// <summary>The monotonic time of the last tick, in milliseconds.</summary>
     public long NowMs { get; set; }
 
-    /// <summary>When this node last received a message from its leader, or last led with a quorum, in monotonic milliseconds. Initially the node's start
+    /// <summary>The time of the last message from the leader, in monotonic milliseconds. On a leader, the last time it had a quorum. Initially the node's start
     /// time.</summary>
     public long LeaderSeenMs { get; set; }
 
@@ -94,7 +94,7 @@ internal sealed class CoreState
     /// <summary>False while this node may neither campaign nor lead.</summary>
     public bool MayLead { get; set; } = true;
 
-    /// <summary>Why this node last stopped leading. While the node leads, this is the reason to report if another node takes over.</summary>
+    /// <summary>Why this node last stopped leading. On a leader, this holds the reason that will be reported if another node takes over.</summary>
     public StepDownReason StepDownReason { get; set; }
 
     /// <summary>Whether this node has log space and memory left.</summary>
@@ -153,7 +153,7 @@ internal sealed class CoreState
 
     /// <summary>Marks entries up to <paramref name="index"/> committed. A lower value changes nothing. The index is rounded down to the end of a batch
     /// in this log.</summary>
-    /// <remarks>Only the leader of the current term may pass an index it counted itself (thesis §3.6.2).</remarks>
+    /// <remarks>Only the leader of the current term may compute a commit index by counting replicas (thesis §3.6.2).</remarks>
     public void CommitTo(long index)
     {
         if (index > CommitIndex)
@@ -185,7 +185,7 @@ internal sealed class CoreState
 
     /// <summary>Records that all entries up to <paramref name="index"/> are applied, or covered by a snapshot that replaced the state. The index must be the
     /// end of a batch.</summary>
-    /// <param name="replicatedIndex">The last entry that no follower needs from this node; 0 if that is not known.</param>
+    /// <param name="replicatedIndex">Every follower has the entries up to this index; 0 if unknown.</param>
     public void ApplyTo(long index, long replicatedIndex = 0)
     {
         Invariant.Check(index <= CommitIndex, $"applied up to {index}, but only {CommitIndex} is committed");

@@ -22,7 +22,7 @@ public sealed class RaftInitialState
     /// <summary>The durable entries after <see cref="Base"/>, contiguous.</summary>
     public IReadOnlyList<EntryBatch> Batches { get; init; } = [];
 
-    /// <summary>The last entry that the state machine already holds: <see cref="Base"/>, or the end of a batch that is known to be committed.</summary>
+    /// <summary>The last entry that the state machine has already applied: <see cref="Base"/>, or the end of a committed batch.</summary>
     public EntryId Applied
     {
         get => field.Index > Base.Index ? field : Base;

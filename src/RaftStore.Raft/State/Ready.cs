@@ -13,7 +13,7 @@ public sealed class PersistRequest
     /// <summary>The term and vote to make durable, or null if they have not changed.</summary>
     public HardState? HardState { get; init; }
 
-    /// <summary>The last entry of an installed snapshot, if the log lacks that entry. The whole log is discarded and restarts after this entry.</summary>
+    /// <summary>If set, discard the whole log and restart it after this entry. Set when the log lacks the last entry of an installed snapshot.</summary>
     public EntryId? ResetTo { get; init; }
 
     /// <summary>Entries from this index onwards conflict with the leader's. Remove them before appending <see cref="Batches"/>.</summary>
@@ -55,11 +55,11 @@ public sealed class Ready
     /// <summary>Reads that failed. To retry, ask again with a new id.</summary>
     public List<FailedRead> FailedReads { get; } = [];
 
-    /// <summary>Entries that followers lack and that are no longer in memory. Read them from the log on disk, off the event loop's thread, and pass them to
-    /// <see cref="Core.RaftNode.LogFetched"/>.</summary>
+    /// <summary>Requests for entries that followers need but that are no longer in memory. Read the entries from the log on disk, off the event loop's thread,
+    /// and pass them to <see cref="Core.RaftNode.LogFetched"/>.</summary>
     public List<LogFetchRequest> LogFetchRequests { get; } = [];
 
-    /// <summary>Followers that need entries that were purged from the log on disk. Send them a snapshot.</summary>
+    /// <summary>Followers that need a snapshot, because their missing entries were purged from the log on disk.</summary>
     public List<NodeId> SnapshotsWanted { get; } = [];
 
     /// <summary>Received snapshot chunks whose term and index are valid. The caller assembles them into a file.</summary>

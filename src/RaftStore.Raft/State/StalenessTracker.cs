@@ -1,16 +1,16 @@
 namespace RaftStore.Raft.State;
 
-/// <summary>Bounds how old this node's applied state is. Each heartbeat echoes a timestamp from this node's own clock. Subtracting the age of the leader's last
-/// quorum contact from that timestamp gives a time T. The heartbeat's commit index covers every write acknowledged before T. Clocks of two machines are never
+/// <summary>Bounds how old this node's applied state is. Each heartbeat echoes a timestamp from this node's own clock. Let T be that timestamp minus the age of
+/// the leader's last quorum contact. The heartbeat's commit index covers every write acknowledged before T. Clocks of two machines are never
 /// compared.</summary>
 internal sealed class StalenessTracker(long startMs)
 {
-    // Two bounds are pending: the next one to take effect, and the newest. If we kept only the newest, every heartbeat would raise the index, and a node that
-    // applies slowly would never reach that index.
+    // Up to two bounds are pending: the next to take effect, and the newest. With only the newest bound, every heartbeat would raise the index to wait for, and
+    // a slow node would never reach that index.
     private StalenessBound? _next;
     private StalenessBound? _newest;
 
-    /// <summary>The applied state holds everything acknowledged before this monotonic time; -1 if that was never known.</summary>
+    /// <summary>The applied state holds everything acknowledged before this monotonic time; -1 if no such time is known yet.</summary>
     public long AsOfMs { get; private set; } = -1;
 
     /// <summary>Records the bound from a heartbeat. It takes effect once <paramref name="commitIndex"/> is applied.</summary>
@@ -25,7 +25,7 @@ internal sealed class StalenessTracker(long startMs)
         var bound = new StalenessBound(asOfMs, commitIndex);
         if (_next is not { } next || commitIndex <= next.CommitIndex)
         {
-            // No bound is pending, or the new bound needs no higher commit index than the pending bound. Use the new bound.
+            // Use the new bound: either no bound is pending, or the new bound takes effect at least as soon as the pending bound.
             (_next, _newest) = (bound, null);
         }
         else

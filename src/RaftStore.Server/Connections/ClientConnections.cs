@@ -47,7 +47,7 @@ internal sealed class ClientConnections
     /// <summary>Counts the connections to <c>--listen</c>.</summary>
     public ConnectionLimiter Limiter { get; }
 
-    /// <summary>What sets the limit of <see cref="Limiter"/>: <c>open-files</c>, <c>max-memory</c> or <c>connection-limit</c>.</summary>
+    /// <summary>The name of the limit that <see cref="Limiter"/> enforces: <c>open-files</c>, <c>max-memory</c> or <c>connection-limit</c>.</summary>
     public string LimitedBy { get; }
 
     /// <summary>The maximum number of concurrent requests on an HTTP/2 connection. A client sends all its requests over one connection.</summary>
@@ -108,7 +108,7 @@ internal sealed class ClientConnections
         }
     }
 
-    /// <summary>Delays HTTP until the node is serving. A gRPC client uses the other nodes until it receives this server's first frame.</summary>
+    /// <summary>Delays HTTP until the node is serving. gRPC clients then use other nodes, because this server has not sent its first frame.</summary>
     private async Task StartWhenServingAsync(ConnectionContext connection, ConnectionDelegate next)
     {
         await _node.WaitUntilServingAsync(connection.ConnectionClosed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

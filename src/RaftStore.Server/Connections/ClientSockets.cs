@@ -9,8 +9,8 @@ namespace RaftStore.Server.Connections;
 /// the connection. A client that buffers two megabytes at once could then stop reading for half an hour.</summary>
 internal static class ClientSockets
 {
-    /// <summary>How long a client may stop reading while data is pending. The server sees progress only when the client frees its receive buffer. At a steady
-    /// 10 kB/s that happens every 13.2 s over loopback (measured), and more often over a network, where packets are smaller.</summary>
+    /// <summary>How long a client may stop reading while data is pending. The server sees progress only when the client frees its receive buffer. A client that
+    /// reads 10 kB/s over loopback frees it every 13.2 s (measured). Over a network the interval is shorter, because packets are smaller.</summary>
     public static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(20);
 
     /// <summary>The stall timeout while there are many slow connections. A client that reads a steady 30 kB/s stays within this timeout.</summary>

@@ -45,13 +45,13 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
             ServerCertificateContext = current.Certificate,
             EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
 
-            // Until the node is serving, HTTP/2 connections must wait, so prefer HTTP/1.1. Probes offer HTTP/1.1; gRPC clients offer only HTTP/2.
+            // Prefer HTTP/1.1 until the node is serving, because HTTP/2 connections are delayed. Probes offer HTTP/1.1; gRPC clients offer only HTTP/2.
             ApplicationProtocols = node.IsServing
                 ? [SslApplicationProtocol.Http2, SslApplicationProtocol.Http11] : [SslApplicationProtocol.Http11, SslApplicationProtocol.Http2],
             ClientCertificateRequired = current.Authorities is not null,
             CertificateChainPolicy = current.TrustOnlyAuthorities(),
 
-            // A resumed session has the client's certificate without its intermediate CAs.
+            // Disable resumption if clients have certificates, because a resumed session lacks the client's intermediate CAs.
             AllowTlsResume = current.Authorities is null,
             RemoteCertificateValidationCallback = (_, certificate, chain, _) =>
             {

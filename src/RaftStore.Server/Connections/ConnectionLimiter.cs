@@ -5,13 +5,13 @@ using RaftStore.Cluster.Limits;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Limits the number of connections, and shares them fairly. At the limit, a new connection evicts one from the address with the most connections. So
-/// a client that leaks connections does not lock out probes and other clients. Thread-safe.</summary>
+/// <summary>Limits the number of connections, and shares them fairly. At the limit, the address with the most connections loses one to make space for a new
+/// connection. So a client that leaks connections does not lock out probes and other clients. Thread-safe.</summary>
 /// <param name="limit">The maximum number of connections.</param>
 /// <param name="source">Where the limit comes from, for the log.</param>
 internal sealed class ConnectionLimiter(int limit, string source, ILogger log)
 {
-    /// <summary>A new connection evicts a connection from the same address only if the old connection has been idle this long, in milliseconds.</summary>
+    /// <summary>How long a connection must be idle before a new connection from the same address may evict it, in milliseconds.</summary>
     private const int MinIdleMs = 1000;
 
     private readonly Lock _gate = new();
@@ -97,7 +97,7 @@ internal sealed class ConnectionLimiter(int limit, string source, ILogger log)
 
     private sealed class Slot(ConnectionLimiter limiter, IPAddress address, ConnectionContext connection) : IDisposable
     {
-        // The reference is weak so that an abandoned connection can be collected: ConnectionPermits relies on that.
+        // The reference is weak, because ConnectionPermits relies on abandoned connections being garbage-collected.
         private readonly WeakReference<ConnectionContext> _connection = new(connection);
         private int _requests;
 

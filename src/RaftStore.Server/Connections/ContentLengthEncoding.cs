@@ -5,7 +5,7 @@ namespace RaftStore.Server.Connections;
 internal sealed class ContentLengthEncoding : ASCIIEncoding
 {
     /// <inheritdoc/>
-    /// <remarks>Stops at the end of the buffer: Kestrel makes the buffer one character longer than a valid length.</remarks>
+    /// <remarks>Truncates input that does not fit. Kestrel's buffer is one character longer than any valid <c>Content-Length</c>.</remarks>
     public override int GetChars(ReadOnlySpan<byte> bytes, Span<char> chars)
     {
         int count = Math.Min(bytes.Length, chars.Length);

@@ -30,7 +30,7 @@ internal sealed class FrameBudget(int maxStreams)
     /// <summary>The control frames that a client may always send per stream: a priority, a window update and a reset.</summary>
     private const int RepliesPerStream = 3;
 
-    /// <summary>One control frame is allowed per this many bytes that the server sends: a data frame (10 bytes or more) earns two window updates.</summary>
+    /// <summary>The client may send one control frame per this many bytes received. So a data frame (10 bytes or more) allows two window updates.</summary>
     private const int SentBytesPerReply = 5;
 
     private readonly byte[] _header = new byte[HeaderBytes];
@@ -62,7 +62,7 @@ internal sealed class FrameBudget(int maxStreams)
     /// <remarks>A client may open all its streams at once, before any stream is served.</remarks>
     public bool IsFlood => _isGrpcClient ? _waste > WastePerSecond : _waste + _rapidResets > WastePerSecond || _unservedStreams > maxStreams + WastePerSecond;
 
-    /// <summary>Records a valid request. Until then its stream counts as waste, because Kestrel drops malformed streams. Thread-safe.</summary>
+    /// <summary>Records a valid request. A stream counts as waste until this call, because Kestrel silently drops malformed streams. Thread-safe.</summary>
     public void NoteRequest() => Interlocked.Increment(ref _requests);
 
     /// <summary>Records that a gRPC call was admitted. The client may then cancel any number of calls. A cancelled call costs no more than a completed call,

@@ -6,7 +6,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 namespace RaftStore.Server.Connections;
 
 /// <summary>Lets HTTP/1.1 and HTTP/2 share a port without TLS. Kestrel learns the protocol from TLS, and assumes HTTP/1.1 otherwise. So this class inspects the
-/// first bytes, and for HTTP/2 sets the features that TLS would have set.</summary>
+/// first bytes. If they are HTTP/2, it sets the connection features that TLS would have set.</summary>
 internal static class Http2Detection
 {
     private static readonly Http2OverTls Http2 = new();
@@ -46,7 +46,7 @@ internal static class Http2Detection
     public static bool IsHttp2(ConnectionContext connection)
         => connection.Features.Get<ITlsApplicationProtocolFeature>() is { } chosen && chosen.ApplicationProtocol.Span.SequenceEqual("h2"u8);
 
-    /// <summary>Whether a request came over real TLS.</summary>
+    /// <summary>Whether a request really came over TLS. Plaintext HTTP/2 only pretends to use TLS.</summary>
     public static bool IsTls(HttpContext context) => context.Features.Get<ITlsConnectionFeature>() is not (null or Http2OverTls);
 
     private static async ValueTask<ReadResult> ReadAsync(ConnectionContext connection, TimeSpan timeout)

@@ -80,7 +80,7 @@ internal sealed class Http2Input(ConnectionContext connection, IDuplexPipe trans
     /// <inheritdoc/>
     public override ValueTask CompleteAsync(Exception? exception = null) => transport.Input.CompleteAsync(exception);
 
-    /// <summary>Pauses, then checks again before closing. Until its first call is admitted, a gRPC client that cancels calls looks like a flood.</summary>
+    /// <summary>Pauses, then closes the connection if it still floods. A gRPC client that cancels calls looks like a flood until a call is admitted.</summary>
     private async Task CloseIfFloodAsync(CancellationToken cancellationToken)
     {
         for (int waitedMs = 0; budget.IsFlood && waitedMs < PauseMs; waitedMs += PollIntervalMs)

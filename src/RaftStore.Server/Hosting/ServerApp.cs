@@ -31,7 +31,7 @@ internal static class ServerApp
     /// <summary>The minimum read-ahead, which is the size of one Kestrel buffer.</summary>
     private const int MinReadAheadBytes = 4 << 10;
 
-    /// <summary>If memory is small, the read-ahead is reduced so that this many unfinished requests use 1/16 of the memory.</summary>
+    /// <summary>On nodes with little memory, the read-ahead is reduced so that this many unfinished requests fit into 1/16 of the memory.</summary>
     private const int UnfinishedRequests = 2000;
 
     private static readonly TimeSpan HeadersTimeout = TimeSpan.FromSeconds(10);
@@ -45,7 +45,7 @@ internal static class ServerApp
     /// <summary>Builds the app without starting it or writing to disk.</summary>
     public static WebApplication Build(ServerSettings settings, NodeHost host, ILoggerFactory loggers)
     {
-        // Lines must end with CR LF: some parsers end a header at a bare LF and others do not. Kestrel has only a process-wide switch for that.
+        // Require CR LF line endings, because HTTP parsers disagree on whether a bare LF ends a header. Kestrel's switch for this is process-wide.
         AppContext.SetSwitch("Microsoft.AspNetCore.Server.Kestrel.DisableHttp1LineFeedTerminators", true);
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions { ApplicationName = "raftstore" });
         builder.Services.AddSingleton(loggers);
@@ -67,7 +67,7 @@ internal static class ServerApp
         AddServices(builder.Services, settings, loggers);
         builder.Services.AddApi();
 
-        // Every request has an outcome within this timeout. Any connection still open then has a client that never finishes sending or reading.
+        // Every request completes within this timeout. Connections that stay open longer belong to clients that never finish sending or reading.
         builder.Services.Configure<HostOptions>(options => options.ShutdownTimeout = TimeSpan.FromMilliseconds(settings.RequestTimeoutMs + 500));
         WebApplication app = builder.Build();
         app.UseApi();

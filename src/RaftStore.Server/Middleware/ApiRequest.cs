@@ -3,12 +3,12 @@ using RaftStore.Services.Audit;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>What the middleware knows about a request. It is a feature of the <see cref="HttpContext"/>.</summary>
+/// <summary>The per-request state of the middleware, stored as a feature of the <see cref="HttpContext"/>.</summary>
 /// <param name="Target">The raw request target. Handlers take keys and names from it, never from the decoded path.</param>
 /// <param name="Policy">The policy of the request's endpoint.</param>
 internal sealed record ApiRequest(RequestTarget Target, EndpointPolicy Policy)
 {
-    /// <summary>The permission that the request requires. It is the endpoint's permission, unless the handler asks for more.</summary>
+    /// <summary>The permission that the request requires. Defaults to the endpoint's permission; a handler may require more.</summary>
     public RequiredPermission Permission { get; init; } = Policy.Permission!.Value;
 
     /// <summary>The 405 error, if the path has endpoints only for other methods.</summary>

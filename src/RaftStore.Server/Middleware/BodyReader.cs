@@ -44,7 +44,7 @@ internal sealed class BodyReader(ServerSettings settings) : IDisposable
             }
             else
             {
-                // A client that sent Expect: 100-continue sends no body after a refusal. The server would mistake its next request for that body.
+                // With Expect: 100-continue, a rejected client sends no body. Close the connection, or its next request would be read as the body.
                 context.Response.Headers.Connection = "close";
             }
 

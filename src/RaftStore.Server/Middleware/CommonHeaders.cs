@@ -3,7 +3,7 @@ namespace RaftStore.Server.Middleware;
 /// <summary>Sets the headers that every response has.</summary>
 internal sealed class CommonHeaders(NodeService node, ServerSettings settings)
 {
-    /// <summary>The cluster id header. A response gives this node's cluster; a request gives the cluster that the client expects.</summary>
+    /// <summary>The cluster id header. In a response, it names this node's cluster. In a request, it names the cluster that the client expects.</summary>
     public const string ClusterHeader = "RaftStore-Cluster";
 
     /// <summary>The header with the name of the responding node.</summary>

@@ -23,7 +23,7 @@ internal interface IErrorFormat
     /// <returns>False if the client does not use this format. The client then gets <c>application/problem+json</c>.</returns>
     bool TryWrite(HttpContext context, Problem problem);
 
-    /// <summary>Returns the audit log outcome for an error that a handler wrote in this format; null if the handler wrote no error.</summary>
+    /// <summary>Returns the audit outcome of the error that the handler wrote in this format. Returns null if the handler wrote no error.</summary>
     string? OutcomeOf(HttpContext context);
 }
 
@@ -49,7 +49,7 @@ internal sealed record EndpointPolicy
     /// <summary>True if requests are neither rate-limited nor audited. Such an endpoint must be cheap and return no stored data.</summary>
     public bool IsUnmetered { get; init; }
 
-    /// <summary>Authenticated callers with this permission are exempt from the rate limit. Null for the endpoint's own admin permission, if any.</summary>
+    /// <summary>Authenticated callers with this permission are exempt from the rate limit. If null, the endpoint's admin permission (if any) is used.</summary>
     public RequiredPermission? RateLimitExemption { get; init; }
 
     /// <summary>True if <see cref="HostFilter"/> does not apply.</summary>
@@ -67,8 +67,8 @@ internal sealed record EndpointPolicy
     /// <summary>True if a request may wait for other requests, as watches and locks do.</summary>
     public bool IsLongRunning { get; init; }
 
-    /// <summary>True for etcd's API. etcd's clients do not retry a rejected write, so a starting node delays their requests and a stopping node still serves
-    /// them. Each request also extends the lifetime of its login token.</summary>
+    /// <summary>True for etcd's API. etcd's clients do not retry a rejected write. So a node delays their requests while it starts, and keeps serving them
+    /// while it stops. Each request also extends the lifetime of its login token.</summary>
     public bool IsEtcd { get; init; }
 
     /// <summary>True for a gRPC method.</summary>

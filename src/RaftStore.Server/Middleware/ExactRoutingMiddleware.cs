@@ -5,8 +5,8 @@ using RaftStore.Server.Connections;
 namespace RaftStore.Server.Middleware;
 
 /// <summary>Lets a request reach an endpoint only if the raw path and the method match exactly. Also creates the <see cref="ApiRequest"/>.</summary>
-/// <remarks>Endpoint routing ignores case and a trailing slash, and sees the path after Kestrel has decoded it and removed dot segments. Handlers read the raw
-/// path, and a proxy may filter by it. Without this check, they could disagree about what <c>/v1/kv/../status</c> means.</remarks>
+/// <remarks>Endpoint routing ignores case and a trailing slash, and sees the path after Kestrel has decoded it and removed dot segments. Handlers and proxies
+/// use the raw path. Without this check, routing and a handler could disagree about what <c>/v1/kv/../status</c> means.</remarks>
 internal sealed class ExactRoutingMiddleware
 {
     private readonly RequestDelegate _next;

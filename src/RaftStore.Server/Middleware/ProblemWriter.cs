@@ -17,7 +17,7 @@ internal static class ProblemWriter
         HttpResponse response = context.Response;
         if (WriteGuardMiddleware.IsIdempotent(context.Request) && (problem.Type.Status is 429 or 503 || problem.IsOfThisNode))
         {
-            // This attempt did not reach the log. Only the log knows whether an earlier attempt with the same idempotency key was applied.
+            // This attempt was not proposed, but an earlier attempt with the same idempotency key may have been applied.
             problem = problem with { IsOutcomeUnknown = true };
         }
 
@@ -37,7 +37,7 @@ internal static class ProblemWriter
 
         if (problem.Type == ProblemType.Unauthenticated)
         {
-            // A browser would meet the Basic challenge with its own login dialog, even for a script that has a login form.
+            // The Basic challenge makes a browser show its own login dialog, even if the page's script has a login form.
             response.Headers.WWWAuthenticate = context.Request.Headers.XRequestedWith.Count > 0 ? Challenges[0] : Challenges;
         }
 

@@ -62,7 +62,7 @@ internal sealed class RequestBodyBudget : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _timer.Dispose();
 
-    /// <summary>Waits until any currently stalled body can be aborted to free its memory.</summary>
+    /// <summary>Waits long enough that a currently stalled body may be aborted to free its memory.</summary>
     public Task WaitForRetryAsync() => Task.Delay(StallTimeoutUnderPressure, _time);
 
     /// <summary>Reserves memory for more of a body, if necessary by aborting another body.</summary>
@@ -127,7 +127,7 @@ internal sealed class RequestBodyBudget : IDisposable
     /// <summary>Stops tracking a body: it is complete, or its request has ended.</summary>
     public void Leave(PendingBody body)
     {
-        // Only the body's own request adds the body to the list, so this check needs no lock.
+        // This check needs no lock, because only the request that owns the body adds it to the list.
         if (body.Node.List is not null)
         {
             lock (_gate)
@@ -157,8 +157,8 @@ internal sealed class RequestBodyBudget : IDisposable
             return slowest;
         }
 
-        // No body is stalled, so evict a body of the client that holds the most memory. Do so only if that client holds more than the new body's client would
-        // hold afterwards. Otherwise clients with equal shares would keep evicting each other.
+        // No body is stalled, so evict a body of the client that holds the most memory. Skip the eviction if the new body's client would then hold at least as
+        // much. Otherwise clients with equal shares would keep evicting each other.
         (IPAddress client, long held) = _bytesByClient.MaxBy(entry => entry.Value);
         return held > _bytesByClient.GetValueOrDefault(newcomer.Client) + bytes ? _bodies.First(body => body.Client.Equals(client)) : null;
     }

@@ -32,7 +32,7 @@ internal sealed class RequestScopeMiddleware(RequestDelegate next, NodeService n
             await next(context);
             if (request.Problem is null && context.Response.HasStarted && !request.Policy.IsGrpc)
             {
-                // Kestrel does not send what a handler wrote after its last flush.
+                // Flush, because Kestrel does not send bytes that a handler wrote after its last flush.
                 await context.Response.BodyWriter.FlushAsync(context.RequestAborted);
             }
         }
@@ -105,7 +105,7 @@ internal sealed class RequestScopeMiddleware(RequestDelegate next, NodeService n
         common.Apply(response, problem.StoreRevision ?? node.View?.Revision ?? 0);
         if (problem.Type == ProblemType.ShuttingDown)
         {
-            // The next request on this connection might get no response at all.
+            // Close the connection, because the node may stop before it can respond to another request.
             response.Headers.Connection = "close";
         }
 

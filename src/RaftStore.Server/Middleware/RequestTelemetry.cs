@@ -17,7 +17,7 @@ internal sealed class RequestTelemetry
         HistogramBucketBoundaries = [0.0001, 0.00025, 0.0005, 0.001, 0.0025, 0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10],
     };
 
-    /// <summary>The source of all spans: those of requests, and the node's.</summary>
+    /// <summary>The source of all spans, both for requests and for the node's own work.</summary>
     public static readonly ActivitySource Source = new(SourceName, ServerVersion.Text);
 
     /// <summary>HTTP status codes, each boxed once.</summary>
@@ -57,7 +57,7 @@ internal sealed class RequestTelemetry
     }
 
     /// <summary>Records that a request has begun. Call <see cref="End"/> when the request ends.</summary>
-    /// <returns>The request's span, or null for a probe or if there is no listener. A span names the route pattern, never a key.</returns>
+    /// <returns>The request's span. Null if the request is a probe or there is no listener. A span names the route pattern, never a key.</returns>
     public Activity? Begin(HttpContext context, ApiRequest request)
     {
         Interlocked.Increment(ref _inFlight);

@@ -3,7 +3,7 @@ using RaftStore.Server.Connections;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Rejects requests for another host or cluster, with ambiguous framing or dot segments, or with a method that the path does not support.</summary>
+/// <summary>Rejects requests that have a wrong host or cluster id, ambiguous framing, dot segments, or an unsupported method.</summary>
 internal sealed class RequestValidationMiddleware(RequestDelegate next, ServerSettings settings, CommonHeaders common, UnauthenticatedStreamLimiter streams)
     : CheckMiddleware(next)
 {

@@ -10,7 +10,7 @@ internal static class ResponseMemory
     /// <summary>How many bytes of a long response are copied out of the store at a time. A single item may exceed this size.</summary>
     public const int ChunkBytes = 64 << 10;
 
-    /// <summary>Flush after this many bytes, which is half of what Kestrel buffers before it waits for the client.</summary>
+    /// <summary>The number of bytes between flushes. This is half of Kestrel's response buffer.</summary>
     private const int SendBytes = 32 << 10;
 
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
@@ -31,7 +31,7 @@ internal static class ResponseMemory
     /// <summary>The memory needed to stream items over our own API. Short items need none, because <see cref="SlowClientLimiter"/> covers them.</summary>
     public static long BytesFor(int longestItemBytes) => longestItemBytes > ChunkBytes ? longestItemBytes : 0;
 
-    /// <summary>Reads a cursor once without copying values, and resets it.</summary>
+    /// <summary>Measures the page that a cursor will return, without copying values. Resets the cursor afterwards.</summary>
     /// <param name="maxBytes">The limit for the keys and values together. The first item is included even if it exceeds the limit.</param>
     public static PageBounds Measure(this RangeCursor cursor, long maxBytes = long.MaxValue)
     {

@@ -3,7 +3,7 @@ using RaftStore.Etcd;
 
 namespace RaftStore.Server.Telemetry;
 
-/// <summary>etcd's alarms. etcd's tools consider a member with any alarm unhealthy, so a store that is only nearly full raises no alarm.</summary>
+/// <summary>etcd's alarms. A nearly full store raises no alarm, because etcd's tools treat any alarm as a sign of an unhealthy member.</summary>
 internal static class Alarms
 {
     /// <summary>The active alarms of a node. An alarm is active if puts are rejected for lack of space, or if the node's data is corrupt.</summary>

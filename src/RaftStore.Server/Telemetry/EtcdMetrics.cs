@@ -3,7 +3,7 @@ using Tag = System.Collections.Generic.KeyValuePair<string, object?>;
 
 namespace RaftStore.Server.Telemetry;
 
-/// <summary>The metrics that etcd's alert rules read, as aliases of ours. <c>docs/monitoring.md</c> lists the differences.</summary>
+/// <summary>Exports our metrics under the names that etcd's alert rules use. <c>docs/monitoring.md</c> lists the differences.</summary>
 internal static class EtcdMetrics
 {
     /// <summary>Adds the aliases. Their instruments must have been declared.</summary>
@@ -14,7 +14,7 @@ internal static class EtcdMetrics
         Add("etcd_disk_backend_commit_duration_seconds", "raftstore_raft_apply_duration_seconds");
         Add("etcd_disk_wal_fsync_duration_seconds", "raftstore_log_sync_duration_seconds");
 
-        // History does not count, because puts displace it. The two sizes are equal, because there is nothing to defragment.
+        // Both sizes exclude history, which is dropped when puts need the space. They are equal, because there is nothing to defragment.
         Add("etcd_mvcc_db_total_size_in_bytes", "raftstore_quota_live_bytes");
         Add("etcd_mvcc_db_total_size_in_use_in_bytes", "raftstore_quota_live_bytes");
         Add("etcd_network_peer_round_trip_time_seconds", "raftstore_peer_round_trip_duration_seconds");

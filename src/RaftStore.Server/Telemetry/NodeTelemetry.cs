@@ -5,7 +5,7 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Telemetry;
 
-/// <summary>The instruments for the stages of a write, and for the peers. The node calls this on its event loop.</summary>
+/// <summary>Records metrics about the stages of a write and about peers. The node calls these methods on its event loop.</summary>
 internal sealed class NodeTelemetry(Meter meter) : INodeObserver
 {
     private readonly Histogram<double> _sync = Create(meter, "raftstore_log_sync_duration_seconds", "Time to write a batch to the log and sync it.");

@@ -64,7 +64,7 @@ internal sealed class AuthService(KvService store, Permissions permissions, Pass
             ChangeOutcome outcome = await store.WriteAsync(call, decision.Change);
             if (outcome.Problem?.Type != ProblemType.ConditionFailed)
             {
-                // The read makes this node apply the change before it responds, even if another node proposed the change.
+                // Read before responding, so that this node has applied the change even if another node proposed it.
                 return outcome.Problem ?? (await ReadAsync(call with { Permission = RequiredPermission.None })).Problem;
             }
         }
@@ -95,7 +95,7 @@ internal sealed class AuthService(KvService store, Permissions permissions, Pass
 
         (string? hash, Problem? unusable) = await makeHash(current!.FindUser(name));
 
-        // Proposing as the cluster is safe: the change is applied only if the auth rules that authorized the caller have not changed since.
+        // It is safe to propose as Caller.Cluster. The change is applied only if the auth rules are unchanged since the caller was authorized.
         return unusable ?? await ChangeAsync(call with { Caller = Caller.Cluster }, rules => (condition, rules.FindUser(name)) switch
         {
             _ when AuthorizeUserChange(call, rules, name, roles) is { } denied => new AuthDecision(null, denied),

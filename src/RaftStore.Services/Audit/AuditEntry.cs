@@ -9,7 +9,7 @@ namespace RaftStore.Services.Audit;
 /// <param name="from">Where the request came from.</param>
 internal sealed class AuditEntry(AuditLog log, string action, string? who, string? from)
 {
-    /// <summary>The maximum number of keys or ranges per line. Larger requests span lines; all but the last line have the outcome <c>continued</c>.</summary>
+    /// <summary>The maximum number of keys or ranges per line. Larger requests span lines. All but the last line have the outcome <c>continued</c>.</summary>
     private const int MaxKeys = HardLimits.MaxPlainOperations;
 
     /// <summary>Paths and names are cut after this many characters, because an attacker may have chosen them.</summary>
@@ -23,7 +23,7 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     /// <summary>True if the caller used a machine token. A token and a user may have the same name.</summary>
     public bool IsOfToken { get; init; }
 
-    /// <summary>True if the request may be part of a flood: the caller is unauthenticated while authentication is on, or is already rate-limited.</summary>
+    /// <summary>True if the request may be part of a flood. The caller is either rate-limited, or anonymous while authentication is on.</summary>
     public bool MayBeFlood { get; init; }
 
     /// <summary>Whether a transaction's comparisons held; null for other requests.</summary>
@@ -67,7 +67,7 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
 
     private void Note(KeyRange keys, KeyAccess access)
     {
-        // A write inside a recorded range is listed separately. A key that is both read and written is listed once.
+        // A written key is listed separately even if it lies in a listed range. A key that is both read and written is listed once.
         bool isWrite = access == KeyAccess.Write;
         int same = _keys.FindIndex(known => known.Keys.Contains(keys) && (keys.Contains(known.Keys) || !(isWrite || known.IsWrite)));
         if (same >= 0)

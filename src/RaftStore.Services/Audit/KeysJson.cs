@@ -5,7 +5,7 @@ using RaftStore.Kv;
 
 namespace RaftStore.Services.Audit;
 
-/// <summary>Writes the fields <c>key</c>, <c>prefix</c>, or <c>start</c> and <c>end</c>. A binary key is base64url, in a field whose name ends in 64.</summary>
+/// <summary>Writes a key range as <c>key</c>, <c>prefix</c>, or <c>start</c> and <c>end</c>. Binary keys use base64url and the field suffix 64.</summary>
 internal static class KeysJson
 {
     /// <summary>The suffix that marks a field as base64url-encoded.</summary>

@@ -182,7 +182,7 @@ internal sealed class Authenticator(NodeHost host, Permissions permissions, Pass
     /// <param name="Rules">The auth rules that validated the token. When the rules change, the node validates the token again.</param>
     private sealed record KnownToken(AuthView Rules, Caller Caller, UInt128 Hash, long ExpiresMs)
     {
-        /// <summary>The latest expiry time that this node has proposed or seen. A machine token is never extended.</summary>
+        /// <summary>The token's latest expiry time, including extensions that this node has proposed. A machine token is never extended.</summary>
         public long ExtendedMs;
     }
 }

@@ -24,7 +24,7 @@ internal sealed partial class Passwords : IDisposable
     /// <summary>The maximum number of failed logins per minute from one address, across all users.</summary>
     private const int MaxAddressFailures = 100;
 
-    /// <summary>The maximum number of queued password checks per address, and of queued addresses. Addresses are served in turn.</summary>
+    /// <summary>The maximum number of queued password checks per address. Also limits the number of queued addresses, which are served in turn.</summary>
     private const int MaxWaiting = 1000;
 
     /// <summary>The maximum bcrypt cost, at which a hash takes about a second. etcd's default is 10.</summary>
@@ -82,8 +82,8 @@ internal sealed partial class Passwords : IDisposable
         return turn.IsAcquired ? (await Task.Run(() => _hasher.HashPassword("", password)), null) : (null, TooBusy());
     }
 
-    /// <summary>True if the password was verified recently and is still current. This fast path would allow guessing at full speed, so an address with too many
-    /// failures always gets false and must use <see cref="CheckAsync"/>.</summary>
+    /// <summary>True if the password was verified recently and is still current. An address with too many failures always gets false and must use
+    /// <see cref="CheckAsync"/>. Otherwise an attacker could guess passwords at full speed.</summary>
     public bool Remembers(AuthAccount account, string password, IPAddress? from)
     {
         (string, IPAddress) who = (account.Name, from ?? IPAddress.None);

@@ -31,8 +31,8 @@ internal sealed class Permissions(NodeHost host)
     /// <summary>Records that this node has confirmed with a quorum that its state is current.</summary>
     public void NoteCaughtUp() => _hasCaughtUp = true;
 
-    /// <summary>Checks that a stale read is safe. A restarted node must catch up once, because authentication may have been enabled while it was down. If the
-    /// node finds no leader and has no users or tokens, it serves its data anyway, because that data was open to everybody.</summary>
+    /// <summary>Checks that a stale read is safe. A restarted node must catch up once, because authentication may have been enabled while it was down. A node
+    /// with no leader and no users or tokens serves its data anyway, because that data was never protected.</summary>
     /// <returns>Null if this node's auth rules can be used.</returns>
     public Problem? CheckCaughtUp()
     {

@@ -31,6 +31,6 @@ internal enum RequiredPermission
     /// <summary>The caller must be authenticated, and be allowed to read or write the requested keys. The keys are checked where they are accessed.</summary>
     Keys = 1 << 7,
 
-    /// <summary>Modifies an admin permission: users who lack that permission may still make the call for their own account. The handler checks this.</summary>
+    /// <summary>Combined with an admin permission, lets users without that permission act on their own account. The handler checks the account.</summary>
     OrSelf = 1 << 8,
 }

@@ -41,7 +41,7 @@ internal static class Outcomes
     /// <returns>Null if it was confirmed.</returns>
     public static Problem? OfRead(RefusalReason reason) => OfRefusal(reason, isWrite: false);
 
-    /// <summary>The error for a write that needed a confirmed read before it could be proposed.</summary>
+    /// <summary>The error for a write whose preceding linearizable read failed. The write was not proposed.</summary>
     /// <returns>Null if the read was confirmed.</returns>
     public static Problem? BeforeWrite(RefusalReason reason) => OfRefusal(reason, isWrite: true);
 

@@ -5,8 +5,8 @@ using RaftStore.Kv.Mvcc;
 namespace RaftStore.Services.Inspection;
 
 /// <summary>A lock that is held.</summary>
-/// <param name="Claims">The holder, followed by the first waiters.</param>
-/// <param name="Waiting">The number of all waiters.</param>
+/// <param name="Claims">The holder, followed by the first few waiters.</param>
+/// <param name="Waiting">The total number of waiters.</param>
 internal sealed record HeldLock(string Name, bool IsEtcd, IReadOnlyList<LockClaim> Claims, long Waiting);
 
 /// <summary>Lists the locks of both APIs that a reader may see.</summary>
@@ -15,14 +15,14 @@ internal static class HeldLocks
     /// <summary>The holder and ten waiters.</summary>
     private const int MaxClaims = 11;
 
-    /// <summary>A request examines at most this many locks, and this many leases and leased keys. That takes a few milliseconds.</summary>
+    /// <summary>The maximum number of locks that a request examines. The same limit applies to leases and leased keys, and keeps a scan to a few ms.</summary>
     private const int MaxExamined = 50_000;
 
     /// <summary>Finding the holder of an etcd lock reads its whole queue. A prefix with more keys than this is not treated as a lock.</summary>
     private const int MaxEtcdQueue = 1000;
 
-    /// <summary>The first locks whose names begin with a prefix.</summary>
-    /// <param name="more">True if there may be other locks.</param>
+    /// <summary>Lists the locks whose names begin with a prefix, up to a limit.</summary>
+    /// <param name="more">True if the list may be incomplete.</param>
     public static List<HeldLock> List(KvReader reader, byte[] prefix, int limit, out bool more)
     {
         KvView view = reader.View;
@@ -40,8 +40,8 @@ internal static class HeldLocks
         return [.. found.OrderBy(held => held.Name, StringComparer.Ordinal).Take(limit)];
     }
 
-    /// <summary>etcd's locks and elections are keys of the form <c>NAME/LEASE</c>, with the id of the key's own lease in hexadecimal.</summary>
-    /// <returns>Each <c>NAME/</c>, with one character per byte.</returns>
+    /// <summary>Finds etcd's locks and elections. Their keys have the form <c>NAME/LEASE</c>, where <c>LEASE</c> is the key's lease id in hex.</summary>
+    /// <returns>The <c>NAME/</c> prefixes, as Latin-1 strings.</returns>
     private static SortedSet<string> FindEtcdQueues(KvView view, out bool isCut)
     {
         SortedSet<string> queues = new(StringComparer.Ordinal);

@@ -7,21 +7,21 @@ namespace RaftStore.Services.Inspection;
 /// <param name="Bytes">The size of the current keys and values; null if it was not measured.</param>
 internal sealed record PrefixNode(byte[] Key, bool IsPrefix, long Keys, long? Bytes);
 
-/// <summary>The size of a prefix at a revision, and its largest parts in descending order.</summary>
+/// <summary>The size of a prefix at a revision, and the largest keys and prefixes below it, largest first.</summary>
 internal sealed record PrefixUsage(long Revision, long Keys, long Bytes, IReadOnlyList<PrefixNode> Largest);
 
-/// <summary>Shows keys as a tree whose levels end with <c>/</c>. The caller must be allowed to read the whole prefix. Thread-safe.</summary>
+/// <summary>Shows keys as a tree, with <c>/</c> as the separator. The caller must be allowed to read the whole prefix. Thread-safe.</summary>
 internal sealed class PrefixService(TimeProvider? time = null) : IDisposable
 {
     internal const int MaxLargest = 20;
 
-    /// <summary>A result is reused for this long per key that was scanned: a minute for a million keys. Scans then take well below 1% of a core.</summary>
+    /// <summary>The cache time per scanned key. A scan of a million keys is cached for a minute, so scans use well below 1% of a core.</summary>
     internal static readonly TimeSpan CachedPerKey = TimeSpan.FromMicroseconds(60);
 
     /// <summary>Enough for a few open dashboards.</summary>
     private const int MaxCached = 8;
 
-    /// <summary>A scan pauses after this many keys, which take less than a millisecond, so that requests do not wait for a core.</summary>
+    /// <summary>A scan pauses after this many keys (less than a millisecond of work), so that it does not delay requests.</summary>
     private const int KeysPerSlice = 4096;
 
     /// <summary>A page ends once its keys have this many bytes.</summary>
@@ -59,7 +59,7 @@ internal sealed class PrefixService(TimeProvider? time = null) : IDisposable
         return entries;
     }
 
-    /// <summary>Measures a prefix exactly, or returns a recent result. One scan runs at a time, and holds the store's lock for 256 keys at a time.</summary>
+    /// <summary>Measures a prefix exactly, or returns a cached result. Scans run one at a time, and release the store's lock every 256 keys.</summary>
     public async Task<PrefixUsage> MeasureAsync(KvReader reader, byte[] prefix, CancellationToken cancellationToken)
     {
         reader.View.Demand(KeyRange.Prefix(prefix));
@@ -117,7 +117,7 @@ internal sealed class PrefixService(TimeProvider? time = null) : IDisposable
         return first;
     }
 
-    /// <summary>The part of a key up to and including the next slash after the prefix; the whole key if there is no such slash.</summary>
+    /// <summary>Finds the end of a key's next level, which is the first slash after the prefix. If there is no slash, the level is the whole key.</summary>
     private static (int Length, bool IsPrefix) LevelOf(ReadOnlySpan<byte> key, int prefixLength) =>
         key[prefixLength..].IndexOf((byte)'/') is >= 0 and int slash ? (prefixLength + slash + 1, true) : (key.Length, false);
 
@@ -126,7 +126,7 @@ internal sealed class PrefixService(TimeProvider? time = null) : IDisposable
 
     private sealed record CachedUsage(byte[] Prefix, PrefixUsage Usage, long Timestamp);
 
-    /// <summary>Adds up keys that arrive in order. The keys of one part are adjacent, so only the current part and the largest parts are kept.</summary>
+    /// <summary>Sums the sizes of sorted keys by subtree. A subtree's keys are adjacent, so only the current and the largest subtrees are kept.</summary>
     private sealed class LargestParts(int prefixLength)
     {
         private readonly PriorityQueue<PrefixNode, long> _largest = new();

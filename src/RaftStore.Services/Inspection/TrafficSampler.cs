@@ -5,11 +5,11 @@ using RaftStore.Services.Auth;
 
 namespace RaftStore.Services.Inspection;
 
-/// <summary>A key, or a prefix that covers a range or a long key.</summary>
-/// <param name="Latin1">The bytes, one per character, so that equal keys are equal records.</param>
+/// <summary>A sampled key. Ranges and long keys are represented by a prefix.</summary>
+/// <param name="Latin1">The key's bytes as a Latin-1 string, so that records compare by content.</param>
 internal readonly record struct SampledKey(string Latin1, bool IsPrefix)
 {
-    /// <summary>Longer keys are counted by their first bytes.</summary>
+    /// <summary>Longer keys are truncated to this many bytes.</summary>
     private const int MaxBytes = 256;
 
     public byte[] ToBytes() => Encoding.Latin1.GetBytes(Latin1);
@@ -26,7 +26,7 @@ internal readonly record struct SampledKey(string Latin1, bool IsPrefix)
     }
 }
 
-/// <summary>An account at an address.</summary>
+/// <summary>A client, identified by its account name and its address.</summary>
 internal readonly record struct SampledClient(string? Name, IPAddress? Address);
 
 /// <summary>Estimated accesses to keys, most frequent first.</summary>
@@ -34,20 +34,20 @@ internal readonly record struct SampledClient(string? Name, IPAddress? Address);
 internal sealed record Traffic(
     long DurationMs, IReadOnlyList<(SampledKey Item, long Reads, long Writes)> Keys, IReadOnlyList<(SampledClient Item, long Reads, long Writes)> Clients);
 
-/// <summary>Estimates this node's hottest keys and busiest clients. It samples requests only while somebody calls <see cref="Read"/>. At all other times, it
-/// costs a request one null check, and holds no memory. Thread-safe.</summary>
+/// <summary>Estimates this node's hottest keys and busiest clients. Requests are sampled only while <see cref="Read"/> is called regularly. An idle sampler
+/// holds no memory, and costs one null check per request. Thread-safe.</summary>
 internal sealed class TrafficSampler(TimeProvider? time = null)
 {
-    /// <summary>Counts start again after this time, so that they show the current load.</summary>
+    /// <summary>The counts are reset at this interval, so that they show the current load.</summary>
     internal static readonly TimeSpan WindowLength = TimeSpan.FromSeconds(5);
 
     /// <summary>Sampling ends this long after the last <see cref="Read"/>.</summary>
     internal static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(15);
 
-    /// <summary>At a higher rate, only a random share of the requests is sampled. That is still 100 samples per window for a key with 1% of the load.</summary>
+    /// <summary>Above this request rate, only a random share of requests is sampled. A key with 1% of the load still gets 100 samples per window.</summary>
     internal const int MaxSamplesPerSecond = 2000;
 
-    /// <summary>The number of counters for keys, and for clients. Anything with more than 0.4% of the accesses is found.</summary>
+    /// <summary>The size of the key table and of the client table. Every key or client with more than 0.4% of the accesses is found.</summary>
     internal const int Counters = 256;
 
     private readonly TimeProvider _time = time ?? TimeProvider.System;
@@ -62,7 +62,7 @@ internal sealed class TrafficSampler(TimeProvider? time = null)
         _current is { } window && Random.Shared.Next(window.Stride) == 0 && caller.Account != AuthAccount.ClusterNumber
             ? Observe(window, new SampledClient(caller.Name, caller.From)) : null;
 
-    /// <summary>Returns the last complete window, or the first window so far. Starts sampling, or keeps it going.</summary>
+    /// <summary>Returns the last complete window, or the current window if none is complete yet. Also starts or extends sampling.</summary>
     public Traffic Read()
     {
         lock (_gate)
@@ -101,7 +101,7 @@ internal sealed class TrafficSampler(TimeProvider? time = null)
         (SampledKey, bool)? last = null;
         return (range, access) =>
         {
-            // One read may check the same key twice.
+            // Skip repeats, because one read may check the same key twice.
             (SampledKey Key, bool IsWrite) next = (SampledKey.Of(range), access == KeyAccess.Write);
             lock (_gate)
             {
@@ -131,7 +131,7 @@ internal sealed class TrafficSampler(TimeProvider? time = null)
 
         public Traffic Summarize(TimeSpan age) => new((long)age.TotalMilliseconds, Rank(Keys), Rank(Clients));
 
-        /// <summary>Scales the samples up. A single sample among many requests is chance, so it is left out.</summary>
+        /// <summary>Estimates the totals from the samples. Items with a single sample are omitted as noise, unless every request was sampled.</summary>
         private (T, long, long)[] Rank<T>(HeavyHitters<(T Item, bool IsWrite)> hitters)
             where T : notnull =>
         [

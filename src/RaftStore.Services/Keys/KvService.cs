@@ -18,7 +18,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
     /// <summary>The transaction size that is always allowed, in bytes.</summary>
     private const int TransactionBytes = 4 << 20;
 
-    /// <summary>Extra bytes for the keys of a transaction that holds a value of maximum length. The whole command still fits into a log entry.</summary>
+    /// <summary>Extra bytes for keys, so that a transaction can hold a value of maximum length. The whole command still fits into a log entry.</summary>
     private const int TransactionOverheadBytes = 16 << 10;
 
     /// <summary>How long a write waits for the latest rules version, in milliseconds. A new cluster upgrades just after its first election.</summary>
@@ -45,7 +45,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
     public PendingRead ReadAsync(ServiceCall call, ReadConstraints constraints, ResumeOn resumeOn = ResumeOn.ThreadPool)
         => new(this, call, constraints, WaitForConsistencyAsync(call, constraints, resumeOn));
 
-    /// <summary>Finishes a read after the wait for this node to catch up, and returns the state to read from.</summary>
+    /// <summary>Completes a read once the catch-up wait is over, and returns the state to read from.</summary>
     /// <param name="refusal">The reason, if this node failed to catch up.</param>
     public ReadOutcome EndRead(in ServiceCall call, in ReadConstraints constraints, RefusalReason refusal)
     {
@@ -149,7 +149,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
             return ReadOutcome.Refused(refused);
         }
 
-        // Use a linearizable read to catch up, because a leader with an older build does not tell this node what to wait for.
+        // Catch up with a linearizable read, because a leader on an older build does not report how far this node must catch up.
         ReadOutcome after = await ReadAsync(call, default);
         return after.Problem is null
             ? after : ReadOutcome.Refused(
@@ -220,7 +220,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
             : new Problem(ProblemType.InvalidKey, $"A key is empty or too long: it must have 1 to {HardLimits.MaxKeyBytes} bytes.");
     }
 
-    /// <summary>Proposes a command, unless some member could not decode the command or this node has no space for it.</summary>
+    /// <summary>Proposes a command, unless a member is too old to decode it or this node's quota would be exceeded.</summary>
     private ValueTask<WriteOutcome> ProposeAsync(in ServiceCall call, ReadOnlyMemory<byte> command, bool hasValues, ResumeOn resumeOn) =>
         View?.Rules < RulesVersion.Latest ? ProposeIfSupportedAsync(call, command, hasValues) : ProposeWithinQuotaAsync(call, command, hasValues, resumeOn);
 
@@ -228,7 +228,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
         await WaitForRulesAsync(KvCommand.RulesFor(command.Span)) ? await ProposeWithinQuotaAsync(call, command, hasValues, ResumeOn.ThreadPool)
             : new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.OldRules, default);
 
-    /// <summary>Waits briefly for a rules version. A store with no writes yet waits for the latest version, which has the defaults for new clusters.</summary>
+    /// <summary>Waits briefly for a rules version. A store without writes waits for the latest version, so that a new cluster gets its defaults.</summary>
     /// <returns>False if the current rules version is older than <paramref name="needed"/>.</returns>
     private async ValueTask<bool> WaitForRulesAsync(RulesVersion needed)
     {
@@ -274,7 +274,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
             ? Replica.WriteAsync(acting, DeadlineOf(call), resumeOn, call.WaitsForLeader) : ProposeByNewestRulesAsync(call, guarded, acting);
     }
 
-    /// <summary>Keeps forbidden commands out of the log. This node may not know of a new permission yet, so it catches up before it refuses.</summary>
+    /// <summary>Keeps forbidden commands out of the log. The node catches up before it rejects a command, in case the permission was just granted.</summary>
     private async ValueTask<WriteOutcome> ProposeByNewestRulesAsync(ServiceCall call, ReadOnlyMemory<byte> command, ReadOnlyMemory<byte> acting)
     {
         RefusalReason unsure = await Replica.ConfirmReadAsync(DeadlineOf(call));

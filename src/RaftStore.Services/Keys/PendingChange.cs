@@ -6,7 +6,7 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Keys;
 
-/// <summary>A write in progress. Await it only once to get its <see cref="ChangeOutcome"/>.</summary>
+/// <summary>A write in progress. Await it to get its <see cref="ChangeOutcome"/>. It can be awaited only once.</summary>
 /// <param name="written">Completes with the replica's result.</param>
 /// <param name="refused">The error if the write was rejected before it was proposed; otherwise null.</param>
 /// <param name="audit">The audit entry that records the revision, or null.</param>

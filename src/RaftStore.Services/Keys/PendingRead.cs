@@ -5,7 +5,7 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Keys;
 
-/// <summary>A read in progress. Await it only once to get its <see cref="ReadOutcome"/>.</summary>
+/// <summary>A read in progress. Await it to get its <see cref="ReadOutcome"/>. It can be awaited only once.</summary>
 /// <remarks>An async method could do the same, but would allocate memory for each read.</remarks>
 internal readonly struct PendingRead
 {

@@ -18,8 +18,8 @@ internal sealed class NodeQuota(NodeHost host, ServerSettings settings, ILogger<
     public bool IsExceeded(int moreBytes) => settings.QuotaBytes > 0 && host.Replica?.View?.UsedBytes + moreBytes > settings.QuotaBytes;
 
     /// <summary>Rechecks <see cref="IsExceeded"/> on the newest state, in case keys were just deleted. If the store is full, makes it read-only.</summary>
-    /// <returns>True if this node must reject the write. False if the write may fit or the store is read-only. The state machine then decides, because it knows
-    /// which branch a transaction takes and whether a write is a retry.</returns>
+    /// <returns>True if this node must reject the write. False if the write may fit or the store is read-only. In those cases the state machine decides,
+    /// because only it knows whether the write is a retry and which branch a transaction takes.</returns>
     public async Task<bool> EnforceAsync(int moreBytes)
     {
         Replica replica = host.StartedReplica;

@@ -75,7 +75,7 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
                 return token > 0 ? (claim with { Token = token }, null) : await LeaveAsync(call, claim, end.Token);
             }
 
-            // Loop to rejoin the queue if the claim was lost: its lease was not renewed in time, or another request of the same owner left the queue.
+            // The claim was lost, so rejoin the queue. Either its lease expired, or another request with the same owner left the queue.
         }
     }
 
@@ -120,8 +120,8 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
             : (null, host.Stopping.IsCancellationRequested ? Outcomes.ShuttingDown() : Held(claim.Name));
     }
 
-    /// <summary>Waits until a claim holds its lock, and renews its lease meanwhile.</summary>
-    /// <returns>The token; 0 on timeout or cancellation; null to repeat the request, because the claim is lost or must be confirmed.</returns>
+    /// <summary>Waits until a claim holds its lock, and renews the claim's lease meanwhile.</summary>
+    /// <returns>The token, or 0 on timeout or cancellation. Null if the request must be repeated, because the claim is lost or unconfirmed.</returns>
     private async Task<long?> WaitAsync(ServiceCall call, LockClaim claim, long ttlMs, long endMs, CancellationToken end)
     {
         for (long renewMs = host.Clock.NowMs + (ttlMs / 3); !end.IsCancellationRequested && host.Clock.NowMs < endMs;)
@@ -131,7 +131,7 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
             long token = locks?.Find(claim.Name, claim.Lease)?.Token ?? 0;
             if (token > 0 || host.Clock.NowMs >= renewMs)
             {
-                // Renew through the log: this node may be behind and the claim may have ended. A new holder also needs its full time to live.
+                // Renew through the log, because this node may not know yet that the claim has ended. A new holder also needs its full TTL.
                 ChangeOutcome renewed = await leases.RenewAsync(call with { Caller = Caller.Cluster }, claim.Lease);
 
                 // Check the claim too: a lease with attached keys still exists after its claim has ended.
@@ -143,7 +143,7 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
 
                 if (renewed.Problem is null && token > 0)
                 {
-                    // Requests with the same owner share a claim. Repeat this request to take the claim over; otherwise a cancelled request could release it.
+                    // Requests with the same owner share a claim. Repeat this request to take over the claim, so that a cancelled request cannot release it.
                     return claim.Owner.Length > 0 ? null : token;
                 }
 

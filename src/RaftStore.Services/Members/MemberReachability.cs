@@ -26,7 +26,7 @@ internal sealed class MemberReachability(NodeHost host)
     }
 
     /// <summary>Checks the replacement for <paramref name="replaced"/>. The old member must be down. The new node need not be running yet, because it cannot
-    /// join while the old member has its name. If a node responds at the new address, that node must be the new member.</summary>
+    /// join until the old member's name is free. If a node responds at the new address, that node must be the new member.</summary>
     public async ValueTask<Problem?> CheckReplacementAsync(NewMember added, NodeId replaced)
     {
         Configuration members = host.StartedReplica.Status.Configuration;
@@ -61,8 +61,8 @@ internal sealed class MemberReachability(NodeHost host)
         _ => null,
     };
 
-    /// <summary>The error for an operator who adds a member under a name that is taken. Null if a node sent the request itself, because a restarting node
-    /// already has its name and needs the error about its address instead.</summary>
+    /// <summary>The error for an operator who adds a member whose name is taken. Returns null if a node sent the request itself. A restarting node is expected
+    /// to find its own name, and should get the error about its address instead.</summary>
     private Problem? NameTaken(NewMember added) => added.Instance == 0 && host.StartedReplica.Status.Configuration.Members.FirstOrDefault(
         member => string.Equals(member.Name, added.Name, StringComparison.Ordinal)) is { } present
         ? new Problem(ProblemType.MemberConflict,
@@ -70,7 +70,7 @@ internal sealed class MemberReachability(NodeHost host)
             + "that member.")
         : null;
 
-    /// <summary>The error for a node that would stop as soon as it applied the cluster's log.</summary>
+    /// <summary>The error for a node whose build is too old to apply the cluster's log.</summary>
     private Problem? TooOld(PeerInfo found) => host.StartedReplica.View is { Rules: > RulesVersion.V1 and var active } && found.MaxRulesVersion < active
         ? new Problem(ProblemType.MemberConflict,
             $"The build of {found.Name} is too old: the cluster uses rules version {active:D}. Install the members' version of RaftStore on {found.Name}.")

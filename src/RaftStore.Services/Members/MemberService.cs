@@ -69,15 +69,15 @@ internal sealed class MemberService(NodeHost host, Permissions permissions, Serv
             force ? null : () => replaces.IsNone ? _reachability.CheckNewAsync(added) : _reachability.CheckReplacementAsync(added, replaces));
     }
 
-    /// <summary>Adds a node that may have lost its data directory. The node replaces any member with the same name and peer address. It never takes over that
-    /// member's id, because it has forgotten the member's votes and log.</summary>
+    /// <summary>Adds a node that may have lost its data directory. The node replaces any member with the same name and peer address. The node gets a new id,
+    /// because it has lost the old member's votes and log.</summary>
     public async ValueTask<MemberOutcome> RejoinAsync(ServiceCall call, NewMember added)
     {
-        // The check proves that the new directory, not the old one, is running at the member's address.
+        // The check proves that the node at the member's address uses the new data directory, not the old one.
         Func<ValueTask<Problem?>> check = () => _reachability.CheckNewAsync(added);
         if (Members.Learners.FirstOrDefault(learner => learner.Instance != 0 && IsLost(learner)) is { } lost)
         {
-            // A permanent learner must not become a voter, and a pending replacement must continue.
+            // Copy AutoPromote and Replaces from the lost learner, so that a permanent learner stays a learner and a pending replacement continues.
             MemberOutcome removed = await ChangeAsync(call, new RemoveMember(lost.Id, Force: false), check);
             return removed.Problem is not null ? removed
                 : await ChangeAsync(call, new AddLearner(added.Name, added.Peer, added.Client ?? "", lost.AutoPromote, lost.Replaces, added.Instance), check);
@@ -132,8 +132,8 @@ internal sealed class MemberService(NodeHost host, Permissions permissions, Serv
         return new MemberOutcome(outcome, members, MemberProblems.Of(outcome, members));
     }
 
-    /// <summary>True if the request repeats an earlier successful request. The response is then the existing member. A node may repeat its request after a
-    /// restart, or after an operator added it. An operator may repeat the request for a replacement that has not started yet.</summary>
+    /// <summary>True if the request repeats an earlier successful request. The response is then the existing member. A node may send such a request after a
+    /// restart, or after an operator has added the node. An operator may repeat a replace request until the replacement has started.</summary>
     private static bool Repeats(NewMember added, Member? present, Configuration members, NodeId replaces)
     {
         if (present is null)

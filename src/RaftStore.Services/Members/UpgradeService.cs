@@ -33,7 +33,7 @@ internal sealed class UpgradeService(NodeHost host, Permissions permissions, Ser
                 ?? Outcomes.OfWrite(await replica.WriteAsync(new UpgradeRulesCommand(newest).Encode(), deadlineMs)));
     }
 
-    /// <summary>The error that names each member that is not ready; null if all are.</summary>
+    /// <summary>Builds an error that lists the members that are not ready. Returns null if all members are ready.</summary>
     private static Problem? Refusal(Configuration members, IReadOnlyDictionary<NodeId, RulesVersion> supported, RulesVersion newest)
     {
         string[] reasons = [.. members.Members.Where(member => supported.GetValueOrDefault(member.Id) != newest).Select(member =>

@@ -8,13 +8,13 @@ namespace RaftStore.Services.Watches;
 /// <param name="after">The group has every message after this revision.</param>
 internal sealed class WatchGroup(WatchQuery query, long after)
 {
-    /// <summary>How many bytes of messages (at least one message) are always kept for a slow watch. The hub decides whether to keep more.</summary>
+    /// <summary>How many bytes of messages are always kept for a slow watch. At least one message is kept. The hub decides whether to keep more.</summary>
     private const long GuaranteedBytes = 64 << 10;
 
     /// <summary>About how many bytes of messages a watch reads at a time.</summary>
     private const long ReadBytes = 1 << 20;
 
-    /// <summary>The watches that have read every message. This list is also the lock for all fields, to keep an idle watch small.</summary>
+    /// <summary>The watches that have read every message. This list doubles as the lock for all fields, which saves memory per idle watch.</summary>
     private readonly LinkedList<WatchStream> _caughtUp = [];
 
     private List<WatchMessage>? _unread;
@@ -88,7 +88,7 @@ internal sealed class WatchGroup(WatchQuery query, long after)
 
     /// <summary>Discards all messages, because the sequence of messages may have a gap.</summary>
     /// <param name="revision">The group has every message after this revision.</param>
-    /// <param name="quietUpTo">A watch that has read every message has missed nothing up to this revision.</param>
+    /// <param name="quietUpTo">Watches that have read every message can safely advance to this revision.</param>
     public void Restart(long revision, long quietUpTo = 0)
     {
         lock (_caughtUp)

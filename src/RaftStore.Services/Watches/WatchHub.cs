@@ -27,14 +27,14 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     /// <summary>The wait before a retry if the node has no state to read, in milliseconds.</summary>
     public const int RetryMs = 100;
 
-    /// <summary>The hub waits 1 ms per this many notified watches, to batch changes. Waking a watch and sending to it takes about 20 µs, and additional changes
-    /// cost little. So even a thousand watches on busy keys use only a tenth of a processor.</summary>
+    /// <summary>To batch changes, the hub waits 1 ms for every this many watches that it notified. Notifying a watch takes about 20 µs, however many changes it
+    /// receives. So even a thousand watches on busy keys use only a tenth of a processor.</summary>
     private const int WatchesPerMs = 5;
 
     /// <summary>The longest time for which the hub batches changes, in milliseconds.</summary>
     private const int MaxGatherMs = 250;
 
-    /// <summary>With at most this many watches, a single revision is dispatched on the event loop. That saves two thread switches.</summary>
+    /// <summary>The maximum number of watches for which the event loop dispatches a single revision inline. This saves two thread switches.</summary>
     private const int MaxInlineWatches = 64;
 
     /// <summary>A revision with more changes than this is not dispatched on the event loop.</summary>
@@ -71,7 +71,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     private volatile WatchStall _stall;
     private volatile int _stalls;
 
-    /// <summary>The stall found by two consecutive checks. One check is not enough: a node that has just found its leader needs time to catch up.</summary>
+    /// <summary>The current stall. It is reported only after two consecutive checks, because a node needs time to catch up with a new leader.</summary>
     public WatchStall Stall => _stall;
 
     /// <summary>How many checks have found a stall.</summary>
@@ -264,7 +264,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
         return true;
     }
 
-    /// <summary>Keeps the current revision's smallest messages, up to half the memory limit. Groups whose message is dropped must read history.</summary>
+    /// <summary>Drops the current revision's largest messages until the rest fit into half the memory limit. The affected groups read from history.</summary>
     private void DropLargestMessages()
     {
         _openBytes = 0;

@@ -15,7 +15,7 @@ internal sealed class WatchService(NodeHost host, KvService store, ClientLimits 
     public long BacklogBytes => _hub.BacklogBytes;
 
     /// <summary>Begins a watch.</summary>
-    /// <param name="after">The watch reports the changes after this revision; null to begin after everything that was read or written so far.</param>
+    /// <param name="after">The watch reports the changes after this revision. If null, the watch starts at the cluster's current revision.</param>
     public async ValueTask<(WatchStream? Stream, Problem? Problem)> WatchAsync(ServiceCall call, WatchQuery query, long? after)
     {
         ReadOutcome read = await store.ReadAsync(call, new ReadConstraints(IsStale: after is not null));

@@ -9,7 +9,7 @@ namespace RaftStore.Services.Watches;
 /// <summary>One watch, for any API. Returns each change to the watched keys once, in order. Use it from one caller at a time, and dispose of it.</summary>
 internal sealed class WatchStream : IDisposable
 {
-    /// <summary>How often a watch that starts at a future revision checks whether a revision bump has skipped its start revision.</summary>
+    /// <summary>How often a watch checks whether a revision bump has skipped its start revision. Applies only to watches that start in the future.</summary>
     private const int FutureCheckIntervalMs = 1000;
 
     private readonly NodeHost _host;
@@ -117,14 +117,14 @@ internal sealed class WatchStream : IDisposable
     }
 
     /// <summary>Called by the watch's group when there is something to read.</summary>
-    /// <param name="quietUpTo">The watch has missed nothing up to this revision.</param>
+    /// <param name="quietUpTo">The watch can advance to this revision without missing a change.</param>
     public void Wake(long quietUpTo)
     {
         Volatile.Write(ref _quietUpTo, quietUpTo);
         Signal(this);
     }
 
-    /// <summary>Cancels the current wait and all later waits, so a caller with two cancellation tokens need not link them. Thread-safe.</summary>
+    /// <summary>Cancels the current wait and all later waits. This saves callers from linking two cancellation tokens. Thread-safe.</summary>
     public void Cancel()
     {
         Interlocked.Exchange(ref _isCancelled, true);
@@ -148,7 +148,7 @@ internal sealed class WatchStream : IDisposable
         _watchPermit.Dispose();
     }
 
-    /// <summary>How far the revision is ahead of the applied index. An entry creates at most one revision, so only a revision bump raises the lead.</summary>
+    /// <summary>How far the revision is ahead of the applied index. Only a revision bump increases this gap: other entries add at most one revision.</summary>
     private static long RevisionLead(KvView view) => view.Revision - view.AppliedIndex;
 
     private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -163,7 +163,7 @@ internal sealed class WatchStream : IDisposable
     {
         neededBytes = 0;
 
-        // Read Seen before reading the group. A message published between the two reads is then either found now or wakes this watch.
+        // Read _hub.Seen before reading the group. If a message is published in between, this read finds it or the message wakes this watch.
         retryMs = _isInFuture ? FutureCheckIntervalMs : int.MaxValue;
         long seen = _hub.Seen;
         bool isInGroup = _group.TryRead(_member, into, out bool hasAll);
@@ -172,7 +172,7 @@ internal sealed class WatchStream : IDisposable
             _isInFuture = false;
             if (RevisionLead(latest) > _revisionLeadAtStart && Revision < latest.WatchableRevision - 1)
             {
-                // The watch's start revision came from another store, whose data is being imported.
+                // A revision bump skipped the start revision. That revision came from another store, whose data is being imported.
                 into.Clear();
                 ResumeAt = latest.WatchableRevision;
                 return true;

@@ -4,10 +4,10 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Bootstrap;
 
-/// <summary>Invariants of machines that bootstrap a cluster and know only a DNS name and the number of initial members.</summary>
+/// <summary>Invariants of bootstrap by discovery. The machines know only a DNS name and the number of initial members.</summary>
 internal sealed class BootstrapInvariants(World world)
 {
-    /// <summary>How long a node is sure to remember a silent machine, in microseconds. This is half the real limit, because clocks may run fast.</summary>
+    /// <summary>The minimum time for which a node remembers an unresponsive peer, in microseconds. Half the real limit, because clocks may run fast.</summary>
     private const long RememberedUs = PeerDiscovery.ForgottenAfterMs * 1000 / 2;
 
     private readonly SortedDictionary<string, NodeIdentity> _durable = new(StringComparer.Ordinal);
@@ -18,7 +18,7 @@ internal sealed class BootstrapInvariants(World world)
     /// <summary>Called when a machine has chosen the initial members.</summary>
     public void OnMembersChosen(BootstrappingNode node) => _firm[node.Name] = new Timestamp(node.Incarnation, world.Events.NowUs);
 
-    /// <summary>Called when a machine that is still discovering peers receives a probe, and so learns of the caller.</summary>
+    /// <summary>Called when a machine receives a probe during peer discovery. The probe tells the machine that the caller exists.</summary>
     public void Asked(string caller, int callerIncarnation, BootstrappingNode asked)
         => _asks.Add((caller, callerIncarnation, asked.Name, asked.Incarnation, world.Events.NowUs));
 

@@ -4,7 +4,7 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Bootstrap;
 
-/// <summary>Crashes machines that have no cluster yet, wipes their disks, and cuts the links between them, until the bootstrap faults end.</summary>
+/// <summary>Injects faults during the bootstrap. Crashes machines that have no cluster yet, wipes their disks, and cuts their links.</summary>
 internal sealed class BootstrapNemesis(World world, SimulatedBootstrap bootstrap, DiscoveryFaults faults, SimulatedNetwork network)
 {
     private const long MaxCutUs = 4_000_000;
@@ -15,7 +15,7 @@ internal sealed class BootstrapNemesis(World world, SimulatedBootstrap bootstrap
     /// <summary>The approximate number of disk operations of one machine's bootstrap; power cuts are drawn from this range.</summary>
     private const int MaxOperations = 30;
 
-    /// <summary>The smallest cluster that keeps a quorum if an initial member loses its disk after it confirmed the bootstrap.</summary>
+    /// <summary>The smallest cluster that keeps its quorum if one initial member confirms the bootstrap and then loses its disk.</summary>
     private const int MinMembersToLoseOne = 3;
 
     private readonly RandomStream _random = new(world.Seed, "nemesis of the founding");

@@ -10,11 +10,11 @@ using RaftStore.Simulation.Tracing;
 namespace RaftStore.Simulation.Bootstrap;
 
 /// <summary>Bootstraps a run's cluster by DNS discovery. Machines with empty disks find each other; some become initial members, and the others join. The rest
-/// of the run begins once a majority of the initial members is formed. The remaining machines keep bootstrapping or joining meanwhile.</summary>
+/// of the run begins once a majority of the initial members has finished bootstrapping. The remaining machines finish in the background.</summary>
 internal sealed class SimulatedBootstrap
 {
-    /// <summary>The time limit for forming a cluster once all faults have ended, in microseconds. A few rounds of one second are normally enough. The limit is
-    /// longer because two conflicting member lists may be on disk, and an operator must then abandon both.</summary>
+    /// <summary>The time limit for bootstrapping once all faults have ended, in microseconds. A few one-second rounds are normally enough. The limit also
+    /// leaves time for an operator to wipe the disks if they hold two conflicting member lists.</summary>
     private const long MaxHealedUs = 45_000_000;
 
     /// <summary>How often the operator checks for stuck machines, in microseconds. The operator acts no earlier than <c>StuckUs</c> after the faults
@@ -151,8 +151,8 @@ internal sealed class SimulatedBootstrap
     public void Joined(SimulatedMachine machine)
         => _world.Coverage.Hit("machine joined by discovery", _nodes.Exists(node => node.Machine == machine) ? 1 : 0);
 
-    /// <summary>Called when a machine has durably recorded that its cluster is formed. The machine starts as a member once a majority has recorded the same. A
-    /// real server might start slightly earlier.</summary>
+    /// <summary>Called when a machine has durably recorded that its cluster is bootstrapped. The machine starts as a member once a majority of the initial
+    /// members has done so. A real server might start slightly earlier.</summary>
     public void Formed(BootstrappingNode node, NodeIdentity identity)
     {
         if (IsBootstrapped)
@@ -245,7 +245,7 @@ internal sealed class SimulatedBootstrap
         return node.Respond(request);
     }
 
-    // Returns a running member's responder, which handles probes and the requests of initial members that missed the bootstrap.
+    // Returns a running member's responder. It handles probes, and requests from initial members that missed the bootstrap.
     private BootstrapResponder ResponderOf(SimulatedMachine machine, NodeIdentity identity)
     {
         if (_responders.TryGetValue(machine.Number, out (int Incarnation, BootstrapResponder Responder) front) && front.Incarnation == machine.Incarnation)
@@ -271,7 +271,7 @@ internal sealed class SimulatedBootstrap
         return responder;
     }
 
-    // Simulates an operator who follows the discovery documentation: if a bootstrap cannot finish, wipes every disk that took part.
+    // Simulates an operator who follows the discovery documentation. If a bootstrap is stuck, the operator wipes every disk that took part.
     private void Look()
     {
         foreach (BootstrappingNode node in _nodes.Where(node => !node.IsOver && !node.Joins))

@@ -52,7 +52,7 @@ internal sealed class SimulatedDns(World world, SimulatedBootstrap bootstrap, Di
     /// <summary>True if something other than a node responds at the given address.</summary>
     public static bool IsForeign(string address) => address.StartsWith(ForeignAddress, StringComparison.Ordinal);
 
-    // A replacement machine is in the same half of a split DNS as the machine that it replaces.
+    // When DNS is split in two, a replacement machine is in the same half as its predecessor.
     private bool InFirstHalf(SimulatedMachine machine) => new RandomStream(world.Seed, $"half of {machine.Name}").OneIn(2);
 
     private (string[] Shown, string Trouble) Spoil(string[] right)

@@ -8,8 +8,8 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Clients;
 
-/// <summary>Generates requests about leases, locks, fences, retried writes and transactions, and checks the responses. Each client has at most one lease and
-/// one claim on the only lock. These requests use keys of their own.</summary>
+/// <summary>Generates requests for leases, locks, fences, retried writes and transactions, and checks the responses. There is one lock, and each client has at
+/// most one lease and one claim. No other requests use the same keys.</summary>
 internal sealed class Coordination(World world)
 {
     private const string Lock = ModelStore.LockName;
@@ -185,7 +185,7 @@ internal sealed class Coordination(World world)
 
         public long Token { get; set; }
 
-        /// <summary>The highest fencing token among the writes that succeeded before this client sent its request.</summary>
+        /// <summary>The highest fencing token that any write had used successfully when this client sent its request.</summary>
         public long FencedBefore { get; set; }
     }
 }

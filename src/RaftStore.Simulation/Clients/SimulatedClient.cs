@@ -176,7 +176,7 @@ internal sealed class SimulatedClient
                 _workload.Coordination.OnNoResponse(_number, request);
                 return false;
             case WriteCertainty.NotApplied:
-                // The write is not recorded. If a read returns its value anyway, no recorded write explains it, and the check fails.
+                // Do not record the write. If a read later returns its value, the linearizability check fails.
                 _workload.Counts.WritesNotApplied++;
                 return false;
             case WriteCertainty.Unknown:
@@ -251,7 +251,7 @@ internal sealed class SimulatedClient
 
     private static string? ValueOf(KvItem? item) => item is { } held ? Encoding.ASCII.GetString(held.Value.Span) : null;
 
-    // A quarantined machine must not respond. A response is allowed if the quarantine was lifted while the request waited for the event loop.
+    // A quarantined machine must not respond, unless the quarantine was lifted while the request was queued.
     private void CheckMayRespond(SimulatedRequest request)
         => Require.That(!_isQuarantined || _machine!.Replica!.Status.Divergence is null,
         $"{_machine!.Id} serves a request ({request.Kind}) that arrived while it was quarantined");

@@ -7,8 +7,8 @@ using RaftStore.Simulation.Tracing;
 namespace RaftStore.Simulation.Clients;
 
 /// <summary>A watch that lasts the whole run, pauses, and moves between machines. The changes it receives must equal the model's changes.</summary>
-/// <remarks>A watcher schedules no events, so that it does not change a seed's run: each scheduled event would draw a random number that affects the order of
-/// other events.</remarks>
+/// <remarks>A watcher schedules no events, so adding a watcher does not change a seed's run. Scheduling an event draws a random number, which would affect the
+/// order of other events.</remarks>
 internal sealed class SimulatedWatcher
 {
     /// <summary>How long the watcher waits for a silent machine before it moves to another. Some restarts finish within this time.</summary>
@@ -71,7 +71,7 @@ internal sealed class SimulatedWatcher
     private static string Describe(IEnumerable<WatchedChange> changes) => string.Join(", ", changes.Select(
         change => $"{Encoding.ASCII.GetString(change.Item.Key.Span)}@{change.Item.ModRevision} v{change.Previous?.Version ?? 0} to v{change.Item.Version}"));
 
-    // The same three cases as in the server's WatchStream.
+    // Like the server's WatchStream, handles three cases: no new changes, compacted changes, and readable changes.
     private void Read(SimulatedMachine machine, KvView view)
     {
         if (_revision >= view.Revision)

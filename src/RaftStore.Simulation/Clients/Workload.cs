@@ -7,7 +7,7 @@ using RaftStore.Verification;
 
 namespace RaftStore.Simulation.Clients;
 
-/// <summary>Clients that read and write a few keys through random machines, one request at a time each, and record the responses.</summary>
+/// <summary>Clients that read and write a few keys through random machines, and record the responses. Each client sends one request at a time.</summary>
 internal sealed class Workload
 {
     /// <summary>A key that is written once and then only read, so that an injected corruption of its value is not overwritten.</summary>
@@ -43,7 +43,7 @@ internal sealed class Workload
     /// <summary>The responses that clients received.</summary>
     public AcknowledgedHistory History { get; } = new();
 
-    /// <summary>The same requests, recorded for the linearizability check.</summary>
+    /// <summary>The clients' requests, recorded for the linearizability check.</summary>
     public ClientHistory Operations { get; }
 
     /// <summary>The requests about leases, locks and sessions.</summary>
@@ -111,7 +111,7 @@ internal sealed class Workload
             return;
         }
 
-        // Poll the clients only if the machine's response count has changed or a new request was sent. A new request may complete at once.
+        // Poll the clients only if the machine has sent a response or received a request. A new request may complete immediately.
         WaitingClients waiting = _waiting[machine.Number];
         long responses = machine.Replica!.ResponseCount;
         if (waiting.ResponsesSeen != responses)
@@ -195,7 +195,7 @@ internal sealed class Workload
     /// <summary>Records that a client has seen the given revision.</summary>
     public void OnResponse(long revision) => _newestRevision = Math.Max(_newestRevision, revision);
 
-    /// <summary>Records a response that reports all revisions below the given revision as compacted.</summary>
+    /// <summary>Records that a response reported a compaction. All revisions below the given revision are compacted.</summary>
     public void Compacted(long revision) => CompactedRevision = Math.Max(CompactedRevision, revision);
 
     /// <summary>Checks that a read cannot see revisions that were compacted before the read began.</summary>

@@ -3,10 +3,10 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Disk;
 
-/// <summary>A file with a visible and a durable version of each sector. The versions differ in sectors written since the last sync, and in sectors that a sync
-/// failed to write.</summary>
-/// <remarks>A clean sector may be shared between the two versions and between copies of the file, and is never changed in place. A dirty sector belongs only to
-/// this file's visible version. So copying a file is cheap, regardless of its length.</remarks>
+/// <summary>A file with a visible and a durable version of each sector. A sector's versions differ if it was written since the last sync, or if a sync failed
+/// to write it.</summary>
+/// <remarks>Clean sectors are immutable, so the two versions and all copies of the file can share them. A dirty sector belongs only to this file's visible
+/// version. So copying a file is cheap, regardless of its length.</remarks>
 internal sealed class SimulatedFile
 {
     public const int SectorBytes = 512;
@@ -21,7 +21,7 @@ internal sealed class SimulatedFile
     /// <summary>The durable sectors; null for a sector of zeros.</summary>
     private byte[]?[] _durable = [];
 
-    /// <summary>One bit for each sector written since the last sync, whether that sync succeeded or not.</summary>
+    /// <summary>One bit per sector, set if the sector was written since the last sync attempt.</summary>
     private ulong[] _dirty = [];
 
     private readonly List<int> _taken = [];
@@ -116,7 +116,7 @@ internal sealed class SimulatedFile
         }
     }
 
-    /// <summary>Randomly keeps or loses each unsynced sector; the file grows only up to the last kept sector. Sectors of a failed sync are lost.</summary>
+    /// <summary>Randomly keeps or loses each unsynced sector. The file grows only up to the last kept sector. Sectors whose sync failed are lost.</summary>
     /// <returns>The number of lost sectors.</returns>
     public int PowerCut(RandomStream random)
     {
@@ -143,7 +143,7 @@ internal sealed class SimulatedFile
             }
         }
 
-        // Both versions have zeros after the end, so growing again needs no clearing.
+        // Both versions hold zeros past the end of the file, so nothing needs clearing when the file grows again.
         LengthBytes = DurableLengthBytes;
         return lost;
     }

@@ -11,7 +11,7 @@ internal sealed class SimulatedHandle(SimulatedDisk disk, string path, Simulated
     {
         disk.CheckSpace("pwrite", path, offsetBytes + source.Length - file.LengthBytes);
 
-        // Write before a scheduled power cut fires, so that the cut keeps a random part of the unsynced data.
+        // Write first, because Operation may cut the power. A random part of this write then survives the cut.
         file.Write(offsetBytes, source);
         disk.Operation("pwrite", path, offsetBytes);
     }

@@ -19,8 +19,8 @@ internal sealed class DiskFault
     private readonly ClusterInvariants _invariants;
     private readonly RandomStream _random;
 
-    // The durable state of each machine when its disk was damaged, by machine number. The machine must never run with an older state, with one exception: if a
-    // power cut loses the record of the log's durable end, damage to the last synced data looks like a torn tail.
+    // The durable state of each machine when its disk was damaged, by machine number. The machine must never run with an older state, unless a power cut also
+    // lost the marker of the log's durable end. Damage to the last synced data then looks like a torn tail.
     private readonly Dictionary<int, (long Committed, long Term, long SectorsLost)> _known = [];
 
     public DiskFault(World world, MembershipWorkload membership, ClusterInvariants invariants)
@@ -77,7 +77,7 @@ internal sealed class DiskFault
         {
             work();
 
-            // A disk error without an exception means that the process retried or ignored the error. The disk's contents would then be unknown.
+            // If a disk error caused no exception, the process retried or ignored it. That is unsafe, because the disk's contents are unknown.
             Require.That(machine.Disk.IoErrors == 0, $"the disk of {machine.Id} failed with EIO, but its node keeps running");
             return true;
         }
@@ -87,8 +87,8 @@ internal sealed class DiskFault
         }
         catch (StorageIoException exception)
         {
-            // A node must keep running if a full disk fails only writes that need more space. The node may stop if an injected ENOSPC hits any operation,
-            // because a failed sync leaves the disk's contents unknown.
+            // A node must keep running on a full disk, which fails only writes that need more space. An injected ENOSPC can also fail a sync, which leaves the
+            // disk's contents unknown. So the node may stop after an injected ENOSPC.
             bool isPlanned = exception == machine.Disk.PlannedFailure;
             Require.That(exception.Errno != NoSpace || isPlanned, $"{machine.Id} stops because its disk is full: {exception.Message}");
             _world.Coverage.Hit("log failed");
@@ -119,7 +119,7 @@ internal sealed class DiskFault
         }
         catch (LostEntriesException exception) when (machine.IsDamaged)
         {
-            // Damage and a power cut together looked like a torn tail. The leader's match index revealed the loss.
+            // The damage and a power cut looked like a torn tail, so the node started. It learned of the lost entries from the leader's match index.
             Replace(machine, exception);
             _world.Coverage.Hit("lost entries noticed, node replaced");
             return false;

@@ -201,7 +201,7 @@ internal sealed class NetworkNemesis
             return;
         }
 
-        // Draws small and large rates about equally often, from almost no bandwidth to nearly enough for the traffic.
+        // Low and high bandwidths are about equally likely. They range from almost zero to nearly enough for the traffic.
         long bytesPerSecond = MinBytesPerSecond;
         while (bytesPerSecond < MaxBytesPerSecond && !_random.OneIn(4))
         {

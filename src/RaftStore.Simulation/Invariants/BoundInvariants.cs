@@ -57,8 +57,8 @@ internal static class BoundInvariants
         Check(id, "bytes of applied entries that are kept", mustKeep ? 0 : log.AppliedBytes, core.Options.CatchUpBytes);
         Check(id, "reads waiting for a confirmation", core.ReadsWaiting, core.Options.MaxPendingReads);
 
-        // The leader refuses proposals based on UnappliedBytes, so that count must be zero when all entries are applied. The limit does not apply to the
-        // entries that a leader inherits, its first entry, or configurations.
+        // UnappliedBytes must be zero when all entries are applied, because the leader uses it to reject proposals. The limit does not apply to inherited
+        // entries, the leader's first entry, or configuration entries.
         bool isAllApplied = log.AppliedIndex == log.Last.Index;
         Require.That((log.UnappliedBytes == 0) == isAllApplied && log.UnappliedBytes >= 0,
             $"{id} has applied {log.AppliedIndex} of a log up to {log.Last} and counts {log.UnappliedBytes} bytes unapplied");
@@ -78,7 +78,7 @@ internal static class BoundInvariants
                 + $"{follower.State}; the limits are {options.MaxInflightMessages} and {options.MaxInflightBytes}");
     }
 
-    // Between two iterations, every accepted caller waits in exactly one place.
+    // Between loop iterations, every accepted request is in exactly one queue or table.
     private static void CheckInput(NodeId id, InputLoad input, LoopLoad loop, NodeOptions options)
     {
         Check(id, "waiting callers", input.Waiters, options.MaxWaiters);

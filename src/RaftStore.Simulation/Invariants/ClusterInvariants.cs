@@ -6,9 +6,9 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Invariants that are checked after every step. <see cref="MessageInvariants"/>, <see cref="ResendInvariants"/> and <see cref="ReadInvariants"/>
-/// check messages, <see cref="LogInvariants"/> checks logs, <see cref="DurabilityInvariants"/> durable state, <see cref="BoundInvariants"/> limits, and
-/// <see cref="ProgressInvariants"/> the basis of each commit.</summary>
+/// <summary>Invariants that are checked after every step. Messages are checked by <see cref="MessageInvariants"/>, <see cref="ResendInvariants"/> and
+/// <see cref="ReadInvariants"/>. <see cref="LogInvariants"/> checks logs, and <see cref="DurabilityInvariants"/> checks disks. <see cref="BoundInvariants"/>
+/// checks limits, and <see cref="ProgressInvariants"/> checks the durable and match indexes.</summary>
 internal sealed class ClusterInvariants
 {
     private readonly World _world;
@@ -177,8 +177,8 @@ internal sealed class ClusterInvariants
         new RecoveryInvariants(_world).AtEnd();
     }
 
-    // I5: term, commit, applied, revision and compacted revision never decrease within one incarnation of a process. A restart may lower the commit index and
-    // the values that depend on it, but not below their durable values. Started checks restarts.
+    // I5: the term, commit index, applied index, revision and compacted revision never decrease while a process runs. A restart may lower the commit index and
+    // the values that depend on it, but not below their durable values. The Started method checks that case.
     private static void CheckMonotony(NodeId id, ObservedStatus before, ObservedStatus now)
     {
         Require.That(now.Term >= before.Term, $"{id} goes back from term {before.Term} to {now.Term}");
@@ -263,7 +263,7 @@ internal sealed class ClusterInvariants
         }
     }
 
-    // I4 and I10: all nodes apply the same entry at the same index, in order and once, so states at equal indexes are equal.
+    // I4 and I10: all nodes apply the same entries, in order and exactly once. So all nodes have the same state at a given index.
     private void CheckHash(NodeId id, long index, Kv.Reads.KvView view)
     {
         if (Corruption.IsIn(view))

@@ -196,7 +196,7 @@ internal sealed class ConfigurationInvariants
 
         if (now.Commit > before.Commit)
         {
-            // A leader counts acknowledgements before it appends a new configuration, so this commit used the quorum of the previous configuration.
+            // A leader counts acknowledgements before it appends a new configuration. So this commit used the previous configuration's quorum.
             EntryId last = new(now.Commit, now.Term);
             CheckMajorities(before.Configuration, voter => IsDurableOn(voter, last), () => $"{id} commits {last} without a majority that holds it durably");
         }
@@ -211,7 +211,7 @@ internal sealed class ConfigurationInvariants
         }
     }
 
-    // Every change of voters is joint, ids only grow, and any two quorums of successive configurations share a member.
+    // Every voter change uses a joint configuration, member ids only increase, and the quorums of successive configurations overlap.
     private static void CheckStep(NodeId id, long index, Configuration before, Configuration now)
     {
         bool isStep = before.IsJoint
@@ -308,7 +308,7 @@ internal sealed class ConfigurationInvariants
         return place < 0 ? _world.InitialMembers : _committed.GetValueAtIndex(place);
     }
 
-    // A node that has joined may keep the configuration from its join response until it has applied the log up to that configuration.
+    // A new member may use the configuration from its join response until it has applied that configuration's entry.
     private bool IsOf(long index, Configuration configuration, NodeId holder)
     {
         Configuration told = _world.Machine(holder)!.Identity!.InitialMembers;

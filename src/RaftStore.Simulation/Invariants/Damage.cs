@@ -16,7 +16,7 @@ internal sealed record Damage(string Region, string Kind, string Path, int Offse
     private const string Wal = SimulatedMachine.DataPath + "/wal";
     private const string Snapshots = SimulatedMachine.DataPath + "/snapshots";
 
-    /// <summary>The number of bytes before the durable end that must belong to the last acknowledged record: a header and the smallest body.</summary>
+    /// <summary>The minimum size of a record: a header and the smallest body. This many bytes before the durable end belong to the last record.</summary>
     private const int TailBytes = 96;
 
     private const int SegmentHeaderBytes = 64;
@@ -81,7 +81,7 @@ internal sealed record Damage(string Region, string Kind, string Path, int Offse
             _ => Anywhere("record", segment),
         };
 
-        // Prefer bytes that are not zero, because log segments and the pages that hold slots consist mostly of zeros.
+        // Prefer non-zero bytes, because log segments and slot pages consist mostly of zeros.
         (string, string, int)? Anywhere(string region, string path)
         {
             using IFile content = disk.Open(path, FileOpenMode.Read);

@@ -73,7 +73,7 @@ internal sealed class DamageInvariants
             $"{which}: startup finds the log up to {found.LastIndex}, although {durable} was known to be durable");
         for (int place = 0; place < found.Start.Batches.Count; place++)
         {
-            // Compare byte by byte, because a record may have the right checksum and still be damaged elsewhere.
+            // Compare the bytes, because a matching checksum does not prove that the whole record is intact.
             EntryBatch batch = found.Start.Batches[place];
             bool isSame = batch.Bytes.Span.SequenceEqual(whole.Start.Batches[place].Bytes.Span);
             Require.That(isSame, $"{which}: startup finds {batch} in place of {whole.Start.Batches[place]}");

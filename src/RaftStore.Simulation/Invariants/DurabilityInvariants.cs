@@ -7,8 +7,8 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Invariants of the durable state of the disks. The product's own recovery reads a copy of each disk that holds only synced data, as after a
-/// worst-case power cut.</summary>
+/// <summary>Invariants of the durable state of the disks. Each disk is copied without its unsynced data, as after a worst-case power cut. The product's own
+/// recovery code then reads the copy.</summary>
 internal sealed class DurabilityInvariants
 {
     /// <summary>Reading a durable image costs far more than a step, so only one in this many entries is checked.</summary>
@@ -39,12 +39,12 @@ internal sealed class DurabilityInvariants
             return;
         }
 
-        // The write's log index is higher than any applied index at which a machine still had an older revision.
+        // Find the highest applied index that still had an older revision. The write's entry must come after that index.
         CheckQuorum(_states.GetViewBetween((0, 0), (revision - 1, long.MaxValue)).Max.Index + 1, $"revision {revision} was acknowledged");
     }
 
-    /// <summary>Called when a machine has applied an entry that is not on its own disk. The entry must be durable on a quorum of other machines, or a power cut
-    /// could undo what readers saw.</summary>
+    /// <summary>Called when a machine has applied an entry that is not on its own disk. The entry must be durable on a quorum of other machines. Otherwise a
+    /// power cut could undo a write that clients have already read.</summary>
     public void AppliedEarly(NodeId id, long index)
     {
         if (_random.OneIn(CheckedOneIn))

@@ -4,8 +4,8 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Repeatedly reads a machine's durable image with the product's own recovery. A part that an earlier read has checked is skipped if its bytes are
-/// unchanged. Every read compares those bytes, so corruption is detected anywhere in the image.</summary>
+/// <summary>Repeatedly reads a machine's durable image with the product's own recovery code. Unchanged parts are not parsed again. Every read still compares
+/// their bytes, so corruption is detected anywhere in the image.</summary>
 internal sealed class DurableStateReader
 {
     private const string WalPath = $"{SimulatedMachine.DataPath}/wal";

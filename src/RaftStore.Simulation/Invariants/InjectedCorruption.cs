@@ -9,7 +9,7 @@ namespace RaftStore.Simulation.Invariants;
 /// <param name="ModRevision">The revision of the corrupted version.</param>
 internal sealed record CorruptVersion(string Key, long ModRevision)
 {
-    /// <summary>The prefix of every corrupted value; no client writes a value that begins like this.</summary>
+    /// <summary>The first byte of every corrupted value. No client writes a value that starts with this byte.</summary>
     public const byte Mark = (byte)'w';
 
     /// <summary>True for a value that nobody wrote.</summary>
@@ -67,8 +67,8 @@ internal sealed class InjectedCorruption(World world)
         _hasLed |= machine.Replica.Core.Role == Raft.RaftRole.Leader;
     }
 
-    /// <summary>Called when a client received a value. A corrupted value proves nothing about the writes.</summary>
-    /// <returns>True if the value is corrupted but allowed: the machine's state is corrupted, or a corrupted machine has been the leader.</returns>
+    /// <summary>Called when a client received a value. A corrupted value is excluded from the checks of writes.</summary>
+    /// <returns>True if the value is corrupted and that is expected. It is expected if this machine or a past or present leader is corrupted.</returns>
     public bool IsExpected(SimulatedMachine machine, string? value)
     {
         if (!CorruptVersion.IsCorrupt(value))

@@ -38,8 +38,8 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         }
     }
 
-    /// <summary>I3: a committed entry is in the log of every later leader. The exception is a node that wins a delayed election for a term before the commit.
-    /// That node may lack the entry, because no quorum follows it any more.</summary>
+    /// <summary>I3: a committed entry is in the log of every later leader. The exception is a node that belatedly wins an election for an older term. That node
+    /// may lack the entry, because no quorum follows it any more.</summary>
     public void BecameLeader(SimulatedMachine machine)
     {
         RaftNode core = machine.Replica!.Core;
@@ -116,7 +116,7 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         return isKnown;
     }
 
-    // I9 when entries are replaced while they are still being written: the durable index must refer to the new entries on disk, not to the replaced entries.
+    // I9: if entries are replaced while they are being written, the durable index must count only the new entries on disk, not the replaced entries.
     private void CheckDurable(ObservedLog seen, SimulatedMachine machine, RaftNode core)
     {
         if (!seen.IsTruncatedWhileWriting || machine.IsDamaged)

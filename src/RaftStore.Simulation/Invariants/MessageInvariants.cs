@@ -37,7 +37,7 @@ internal sealed class MessageInvariants(ClusterInvariants invariants)
                 invariants.Coverage.Hit("pre-vote refused");
                 break;
             case AppendEntriesResponse { Success: true } response:
-                // I9: no message claims more than is durable.
+                // I9: a follower never acknowledges entries that are not durable.
                 Require.That(response.MatchIndex <= sender.Replica!.Core.DurableIndex,
                     $"{sender.Id} acknowledges {response.MatchIndex} with {sender.Replica.Core.DurableIndex} durable");
                 Spoke(sender, response.Term);
@@ -51,7 +51,7 @@ internal sealed class MessageInvariants(ClusterInvariants invariants)
         }
     }
 
-    /// <summary>I6, across restarts: a process never starts with a term lower than any term in which it sent an acknowledgement.</summary>
+    /// <summary>I6, across restarts: a process must not restart with a lower term than that of any acknowledgement it has sent.</summary>
     public void Started(SimulatedMachine machine)
     {
         long term = machine.Replica!.Core.Term;

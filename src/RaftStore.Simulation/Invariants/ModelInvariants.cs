@@ -22,7 +22,7 @@ internal sealed class ModelInvariants(ClusterInvariants invariants)
 
     public ModelKeys Keys => _store.Keys;
 
-    /// <summary>A real store that applies only settings changes, which the model lacks. It is created lazily, so that the run catches its exceptions.</summary>
+    /// <summary>A real store for settings changes, which the model does not support. It is created lazily, so that the run catches its exceptions.</summary>
     private KvStore Settings => field ??= new();
 
     /// <summary>The highest revision that a node may have dropped as of the given log index, by compaction or by the retention settings.</summary>

@@ -5,7 +5,7 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>I5, for the indexes that commits depend on: a node's durable index and a leader's match indexes never decrease.</summary>
+/// <summary>I5: a node's durable index and a leader's match indexes never decrease. Commits depend on these indexes.</summary>
 internal sealed class ProgressInvariants
 {
     private readonly Dictionary<NodeId, ObservedProgress> _seen = [];
@@ -26,7 +26,7 @@ internal sealed class ProgressInvariants
         CheckMatches(machine.Id, seen, core);
     }
 
-    // Only entries removed from the log stop being durable, and committed entries are never removed.
+    // An entry stops being durable only if it is truncated, and committed entries are never truncated.
     private static void CheckDurable(NodeId id, ObservedProgress seen, RaftNode core)
     {
         long durable = core.DurableIndex;
@@ -41,7 +41,7 @@ internal sealed class ProgressInvariants
         (seen.Durable, seen.Commit, seen.Truncations) = (durable, core.CommitIndex, core.Truncations);
     }
 
-    // Member ids are never reused, so a follower seen twice in one term was a member in between. Its match index must not decrease.
+    // A follower's match index must not decrease within a term. The follower cannot have left and rejoined, because ids are never reused.
     private static void CheckMatches(NodeId id, ObservedProgress seen, RaftNode core)
     {
         ReadOnlySpan<Progress> followers = core.Followers;

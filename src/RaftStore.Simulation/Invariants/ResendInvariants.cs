@@ -8,7 +8,7 @@ namespace RaftStore.Simulation.Invariants;
 /// needed entries.</summary>
 internal sealed class ResendInvariants(World world, ClusterInvariants invariants)
 {
-    /// <summary>How long after a fault resends are allowed: a follower rejects all appends after a lost one, and its rejection may arrive late.</summary>
+    /// <summary>How long resends are allowed after a fault. A follower rejects all appends after a lost append, and the rejection may arrive late.</summary>
     private const long MaxRoundTripUs = 3_000_000;
 
     private readonly Dictionary<(NodeId From, NodeId To), SendHistory> _sendHistory = [];
@@ -31,7 +31,7 @@ internal sealed class ResendInvariants(World world, ClusterInvariants invariants
         }
     }
 
-    // A leader must not send a snapshot if its log on disk has the entries. A snapshot transfer is so slow that the follower may then need a second one.
+    // A leader must not send a snapshot if its log on disk has the entries. The transfer is slow, so the follower might need another snapshot afterwards.
     private void CheckNeeded(InstallSnapshot chunk)
     {
         if (world.Machine(chunk.To)?.Replica is { Status.Divergence: null } follower
@@ -79,7 +79,7 @@ internal sealed class ResendInvariants(World world, ClusterInvariants invariants
     // Counts the messages that the receiver dropped, because it had no capacity or did not understand them.
     private long DroppedBy(NodeId id) => world.Machine(id)?.Replica is { } replica ? replica.Counters.AppendsDropped + replica.Core.DroppedMessages : -1;
 
-    /// <summary>When each batch was last sent, by its first index, and how many messages the receiver had dropped by then.</summary>
+    /// <summary>Records when each batch was last sent, and how many messages the receiver had dropped by then. The key is the batch's first index.</summary>
     private sealed class SendHistory(long term)
     {
         public long Term { get; } = term;

@@ -7,9 +7,9 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Checks a node whose disk was restored from an older copy. If a heartbeat shows that the copy lacks entries that the node has acknowledged, the node
-/// must stop before it sends anything. If the node does not know the leader, it stops only after a long time without a leader. The check starts these nodes
-/// outside the run, on copies of live disks, and forwards the original machines' heartbeats to them.</summary>
+/// <summary>Checks a node whose disk was restored from an older copy. A heartbeat may reveal that the copy lacks acknowledged entries. The node must then stop
+/// before it sends anything. If the node does not know the leader, it stops only after a long time without a leader. The check starts these nodes outside the
+/// run, on copies of live disks, and forwards the original machines' heartbeats to them.</summary>
 internal sealed class StaleDiskInvariants(World world)
 {
     private const int CopiesOneIn = 200;

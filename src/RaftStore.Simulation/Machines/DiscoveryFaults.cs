@@ -6,7 +6,7 @@ namespace RaftStore.Simulation.Machines;
 /// random stream.</summary>
 public sealed record DiscoveryFaults
 {
-    /// <summary>One run in this many is bootstrapped by discovery.</summary>
+    /// <summary>On average, one in this many runs bootstraps by discovery.</summary>
     private const int OneIn = 3;
 
     /// <summary>The number of machines in addition to the initial members. Any machine may become an initial member, and the remaining machines join.</summary>

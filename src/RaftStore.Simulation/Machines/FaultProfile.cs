@@ -3,8 +3,8 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Machines;
 
-/// <summary>The faults of a run and their strength. The seed switches each fault on or off independently, because a few strong faults expose bugs that enabling
-/// all faults would hide ("swarm testing", Groce et al., ISSTA 2012).</summary>
+/// <summary>The faults of a run and their strength. The seed switches each fault on or off independently. A few strong faults can expose bugs that stay hidden
+/// when all faults are on ("swarm testing", Groce et al., ISSTA 2012).</summary>
 public sealed record FaultProfile
 {
     /// <summary>The number of machines in the cluster.</summary>
@@ -41,7 +41,7 @@ public sealed record FaultProfile
     /// <summary>How many loop iterations in a thousand start late, because the thread is syncing the log, applying entries or completing requests.</summary>
     public int LoopStallPerMille { get; init; }
 
-    /// <summary>How long an event loop takes for each version that its state machine writes or drops, in microseconds; 0 for no time.</summary>
+    /// <summary>The simulated time to write or drop one key version, in microseconds; 0 for no delay.</summary>
     public int ApplyUsPerStep { get; init; }
 
     /// <summary>How far a machine's clock may run fast or slow, in per cent.</summary>
@@ -62,13 +62,13 @@ public sealed record FaultProfile
     /// <summary>Mean time between losses of a whole disk, in milliseconds; 0 for none. Only in runs with membership changes.</summary>
     public required int WipeEveryMs { get; init; }
 
-    /// <summary>Whether one machine is made to believe that its state is wrong. Requires a fixed membership and enough other machines that can lead.</summary>
+    /// <summary>Whether one machine receives false state hashes. Requires a fixed membership and enough other machines that can lead.</summary>
     public required bool FalsifiesHashes { get; init; }
 
     /// <summary>Whether one machine's state is corrupted. It has the same preconditions as <see cref="FalsifiesHashes"/>; no run has both faults.</summary>
     public required bool CorruptsState { get; init; }
 
-    /// <summary>Operations that all clients together start per virtual second; 0 if each client waits a random time after its last response.</summary>
+    /// <summary>The total request rate of all clients, per virtual second. If 0, each client waits a random time after each response.</summary>
     public int OperationsPerSecond { get; init; }
 
     /// <summary>The faults during DNS discovery; null if the run uses a static list of initial members.</summary>

@@ -5,7 +5,7 @@ namespace RaftStore.Simulation.Machines;
 /// <summary>Simulates how a process learns of its removal from the cluster and then stops.</summary>
 internal sealed class RemovalHandler
 {
-    /// <summary>The product checks its event loop's status ten times a second, and then shuts down normally.</summary>
+    /// <summary>The longest delay before a removed process stops. A real server polls for its removal ten times a second, and then shuts down.</summary>
     private const long MaxLeavingUs = 150_000;
 
     /// <summary>On average, one peer connection is reopened every this many ticks (three seconds).</summary>

@@ -16,7 +16,7 @@ internal sealed class SimulatedMachine : IPeerTransport
 
     private const long MaxLoopDelayUs = 150;
 
-    /// <summary>How long an event loop's thread may be busy with other things: 20 ms for the log, 5 for applying, 5 for callers.</summary>
+    /// <summary>The longest stall of an event loop: 20 ms to sync the log, 5 ms to apply entries, and 5 ms to complete requests.</summary>
     private const long MaxLoopStallUs = 30_000;
 
     private const long TickUs = 10_000;

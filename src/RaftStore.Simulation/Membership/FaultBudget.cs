@@ -4,8 +4,8 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Membership;
 
-/// <summary>Decides which machines may be lost permanently. Every configuration that is or may automatically become active must keep a quorum (of both voter
-/// sets, if joint). So a stuck cluster always indicates a bug.</summary>
+/// <summary>Decides which machines may be lost permanently. The active configuration must keep a quorum, and so must any configuration that may follow
+/// automatically. A joint configuration needs a quorum of both voter sets. So a stuck cluster always indicates a bug.</summary>
 internal sealed class FaultBudget
 {
     private readonly World _world;
@@ -81,7 +81,7 @@ internal sealed class FaultBudget
         }
     }
 
-    // A leader promotes learners automatically, and is slow to notice that a learner is down, so any learner may already be a voter.
+    // Any learner may already be a voter. A leader promotes learners automatically, and is slow to notice that a learner is down.
     private IEnumerable<IReadOnlyCollection<NodeId>> PossibleVoters()
     {
         foreach (Configuration configuration in PossibleConfigurations())

@@ -11,8 +11,8 @@ internal sealed class MembershipWorkload
 {
     private const int Operators = 2;
 
-    /// <summary>How long a request may still take effect after the operator stopped waiting for it, in microseconds. This exceeds both the longest frame delay
-    /// and the time that a paused leader can stay leader with the request queued.</summary>
+    /// <summary>How long a request may still take effect after the operator's timeout, in microseconds. This exceeds the longest frame delay. It also exceeds
+    /// the time for which a paused leader can keep both its leadership and the queued request.</summary>
     private const long LingerUs = 3_000_000;
 
     private readonly World _world;

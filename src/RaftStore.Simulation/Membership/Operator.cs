@@ -70,7 +70,7 @@ internal sealed class Operator
 
     private bool TryPromote(SimulatedMachine asked, Configuration members)
     {
-        // A promotion is safe only if enough voters respond, but a leader may still count a voter for a while after its disk is lost.
+        // Do not promote soon after a disk loss. A promotion needs enough live voters, and the leader may still count the lost voter as live.
         return !members.Learners.IsEmpty && !_membership.IsDiskLossRecent
             && Change(asked, new PromoteLearner(members.Learners[_random.Below(members.Learners.Length)].Id));
     }

@@ -5,8 +5,8 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Membership;
 
-/// <summary>Sends a leader requests at the worst moments: when its term has no committed entry, and during another change. It calls the Raft core directly,
-/// because the event loop would hold the request until it can succeed.</summary>
+/// <summary>Sends a leader membership changes at the worst moments: before it has committed an entry in its term, and during another change. This class calls
+/// the Raft core directly, because the event loop would delay each request until it can succeed.</summary>
 internal sealed class RacingOperator
 {
     private const int AsksOneIn = 3;

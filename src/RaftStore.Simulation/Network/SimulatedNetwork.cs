@@ -139,7 +139,7 @@ public sealed class SimulatedNetwork
 
             connection.LastArrivalUs = Math.Max(connection.LastArrivalUs, atUs);
 
-            // The receiver keeps the memory, so a repeated frame must not share it.
+            // Copy the bytes of a duplicated frame, because the receiver takes ownership of them.
             Schedule(link, from, to, channel, isReplayed ? (byte[])bytes.Clone() : bytes, atUs);
         }
 

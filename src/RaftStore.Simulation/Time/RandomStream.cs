@@ -33,7 +33,7 @@ public sealed class RandomStream
     /// <summary>A number from <paramref name="least"/> to <paramref name="most"/>, both inclusive.</summary>
     public long Between(long least, long most) => least + (long)(NextBits() % (ulong)(most - least + 1));
 
-    /// <summary>True once in <paramref name="oneIn"/> draws on average; never if it is 0.</summary>
+    /// <summary>Returns true with a probability of 1 in <paramref name="oneIn"/>. Always returns false if the argument is 0.</summary>
     public bool OneIn(int oneIn) => oneIn > 0 && Below(oneIn) == 0;
 
     /// <summary>True with a probability in parts per thousand.</summary>

@@ -9,8 +9,8 @@ internal static class DurableFiles
     /// <summary>The path of a file in a directory, in the format that <see cref="IFileSystem"/> uses.</summary>
     internal static string Combine(string directory, string name) => directory.EndsWith('/') ? directory + name : directory + "/" + name;
 
-    /// <summary>Creates a directory and its missing parents, and syncs the parent of each. Without these syncs, a power failure could remove the directory. The
-    /// node would then assume that it is new, or that it has no snapshots.</summary>
+    /// <summary>Creates a directory and its missing parents, and syncs the parent of each created directory. Without these syncs, a power failure could remove
+    /// the directory. The node would then assume that it is new, or that it has no snapshots.</summary>
     internal static void CreateDirectory(IFileSystem files, string path)
     {
         string? parent = Path.GetDirectoryName(path);
@@ -40,7 +40,7 @@ internal static class DurableFiles
         files.SyncDirectory(directory);
     }
 
-    /// <summary>Creates a temporary file, replacing any that an earlier process left behind.</summary>
+    /// <summary>Creates a temporary file. A leftover file with the same name is replaced.</summary>
     internal static IFile CreateOrReplace(IFileSystem files, string path)
     {
         if (files.FileExists(path))

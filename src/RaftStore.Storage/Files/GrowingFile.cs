@@ -1,7 +1,7 @@
 namespace RaftStore.Storage.Files;
 
-/// <summary>Writes a file of any size from start to end, and syncs it as it grows. A single sync at the end could keep a slow disk busy for minutes, and the
-/// log's own syncs would wait behind it.</summary>
+/// <summary>Writes a file of any size sequentially, and syncs it periodically. A single sync at the end could keep a slow disk busy for minutes, and the log's
+/// own syncs would wait behind it.</summary>
 /// <param name="file">The file. This object takes ownership of it.</param>
 internal sealed class GrowingFile(IFile file) : IDisposable
 {
@@ -31,9 +31,9 @@ internal sealed class GrowingFile(IFile file) : IDisposable
         }
     }
 
-    /// <summary>Rewrites the bytes that an earlier process left beyond the current position. Those bytes may be marked clean in the page cache without being on
-    /// the disk.</summary>
-    /// <param name="leftBytes">The offset at which those bytes end.</param>
+    /// <summary>Rewrites the existing bytes after the current position. An earlier process wrote them, and their pages may be marked clean without being on the
+    /// disk.</summary>
+    /// <param name="leftBytes">The end offset of the existing bytes.</param>
     internal void RewriteExisting(long leftBytes)
     {
         byte[] piece = new byte[Math.Clamp(leftBytes - WrittenBytes, 0, MaxUnsyncedBytes)];

@@ -2,8 +2,8 @@ using System.Runtime.InteropServices;
 
 namespace RaftStore.Storage.Files;
 
-/// <summary>System calls for the log. The base class library lacks some of them (a directory's fsync, flock) and ignores the errors of others (fdatasync). The
-/// constants have their Linux values, which are the same on x64 and Arm64.</summary>
+/// <summary>System calls for the log. The base class library lacks flock and directory fsync, and ignores fdatasync errors. The constants have their Linux
+/// values, which are the same on x64 and Arm64.</summary>
 internal static partial class Libc
 {
     internal const int ReadOnly = 0;
@@ -77,6 +77,6 @@ internal static partial class Libc
     internal static StorageIoException Failure(int errno, string operation, string path, long offsetBytes)
         => new(operation, path, offsetBytes, errno, Marshal.GetPInvokeErrorMessage(errno));
 
-    /// <summary>True if the call that just failed on this thread was only interrupted by a signal and must be repeated.</summary>
+    /// <summary>True if this thread's last call was interrupted by a signal (EINTR), and must be retried.</summary>
     internal static bool WasInterrupted() => Marshal.GetLastPInvokeError() == Errno.Interrupted;
 }

@@ -198,8 +198,8 @@ public sealed class PosixFileSystem : IFileSystem
         }
     }
 
-    /// <summary>Only a "not found" error means that the path is missing. A permission or disk error is thrown, because callers recreate a file that seems to be
-    /// missing.</summary>
+    /// <summary>Only a "not found" error means that the path is missing. Permission and disk errors throw an exception, because callers would recreate a file
+    /// that was reported as missing.</summary>
     private static bool Exists(string path)
     {
         if (Libc.Access(path, Libc.Exists) == 0)

@@ -67,7 +67,7 @@ public sealed class DataDirectoryException : StorageException
     /// <summary>What is wrong, without advice for an operator. Use this for files outside a data directory, such as backups.</summary>
     public string Finding { get; }
 
-    /// <summary>The file, the offset and the finding, without advice about startup. Use this for errors on a running node.</summary>
+    /// <summary>The file, the offset and the problem, without advice about startup. Use this for errors on a running node.</summary>
     public string Diagnosis => OffsetBytes < 0 ? $"{Path}: {Finding}" : $"{Path}, offset {OffsetBytes}: {Finding}";
 }
 

@@ -7,7 +7,7 @@ namespace RaftStore.Storage.Snapshots;
 /// <summary>Receives the next bytes of a snapshot file, in order.</summary>
 public delegate void SnapshotSink(ReadOnlySpan<byte> bytes);
 
-/// <summary>Wraps a snapshot's content in the file's header, blocks and trailer. The bytes can go to a file, or to a client that keeps the file elsewhere. Not
+/// <summary>Wraps a snapshot's content in the file's header, blocks and trailer. The output can be written to a file or streamed to a client. Not
 /// thread-safe.</summary>
 public sealed class SnapshotEncoder : IBufferWriter<byte>, IDisposable
 {
@@ -17,7 +17,7 @@ public sealed class SnapshotEncoder : IBufferWriter<byte>, IDisposable
     private readonly SnapshotSink _sink;
     private readonly IncrementalHash _hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
 
-    /// <summary>Holds content that does not fill a block yet. The buffer begins with space for the block header, so one write covers both.</summary>
+    /// <summary>The unfinished block. The buffer begins with space for the block header, so header and content are written together.</summary>
     private byte[] _buffer = new byte[SnapshotFormat.BlockHeaderBytes + InitialBufferBytes];
     private int _count;
     private uint _chain;
@@ -27,7 +27,7 @@ public sealed class SnapshotEncoder : IBufferWriter<byte>, IDisposable
     /// <summary>Writes the header.</summary>
     /// <param name="cluster">The cluster that the state belongs to.</param>
     /// <param name="metadata">The snapshot's metadata; <see cref="SnapshotMetadata.LengthBytes"/> is ignored.</param>
-    /// <param name="sink">Receives every byte once.</param>
+    /// <param name="sink">Receives the encoded file.</param>
     public SnapshotEncoder(ClusterId cluster, SnapshotMetadata metadata, SnapshotSink sink)
     {
         _sink = sink;

@@ -3,8 +3,8 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Snapshots;
 
-/// <summary>Collects the chunks of another node's snapshot in a temporary file, which grows without gaps. Chunks may arrive twice or from several leaders. That
-/// is safe, because the whole file's checksum is verified at the end.</summary>
+/// <summary>Appends the chunks of another node's snapshot to a temporary file, in order. Chunks may arrive twice or from several leaders. That is safe, because
+/// the whole file's checksum is verified at the end.</summary>
 internal sealed class SnapshotReceiver : IDisposable
 {
     internal const string Name = "received" + DurableFiles.TemporarySuffix;
@@ -22,8 +22,8 @@ internal sealed class SnapshotReceiver : IDisposable
     /// <summary>The snapshot being received.</summary>
     internal SnapshotMetadata Metadata { get; }
 
-    /// <summary>How many bytes of the file have been received without a gap. Bytes left by an earlier process count only after they are rewritten, which
-    /// happens gradually as chunks arrive.</summary>
+    /// <summary>How many bytes of the file have been received without a gap. Bytes from an earlier process are rewritten gradually as chunks arrive, and count
+    /// only once they are rewritten.</summary>
     internal long HeldBytes => _file.WrittenBytes;
 
     /// <summary>Continues with the existing file if it begins with <paramref name="header"/>; otherwise starts a new one.</summary>

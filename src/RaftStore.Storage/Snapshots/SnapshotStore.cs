@@ -94,8 +94,8 @@ public sealed class SnapshotStore
         return new SnapshotFileReader(file, path, _cluster, () => _reading.Remove(snapshot.FileName));
     }
 
-    /// <summary>Marks a snapshot as damaged. It is no longer sent, and the next snapshot replaces it. Until then the file is kept, because the entries it
-    /// covers were purged from the log.</summary>
+    /// <summary>Marks a snapshot as damaged. It is no longer sent, and the next snapshot replaces it. Until then the file is kept, because the log no longer
+    /// has the snapshot's entries.</summary>
     public void MarkDamaged(SnapshotFile snapshot)
     {
         _damaged.Add(snapshot.FileName);
@@ -105,8 +105,8 @@ public sealed class SnapshotStore
         }
     }
 
-    /// <summary>Reads raw bytes of a snapshot file, for sending. The file stays open between calls. It is closed when it has been read to the end, when newer
-    /// transfers evict it, or when it is missing from the list passed to <see cref="DeleteOlder"/>.</summary>
+    /// <summary>Reads raw bytes of a snapshot file, for sending. The file stays open between calls. The file is closed after its last byte is read, or when too
+    /// many files are open. <see cref="DeleteOlder"/> also closes files that are no longer being sent.</summary>
     /// <returns>The number of bytes read; fewer than requested only at the end of the file.</returns>
     public int ReadRaw(SnapshotFile snapshot, long offsetBytes, Span<byte> target)
     {
@@ -228,7 +228,7 @@ public sealed class SnapshotStore
         return metadata.LengthBytes - heldBytes - FreeBytes;
     }
 
-    /// <summary>Removes every snapshot that is older than <see cref="Latest"/>, except those being sent and those whose content is being read.</summary>
+    /// <summary>Removes every snapshot that is older than <see cref="Latest"/>, unless it is being sent or read.</summary>
     public void DeleteOlder(params IReadOnlyList<SnapshotFile> sending)
     {
         for (int position = _sending.Count - 1; position >= 0; position--)

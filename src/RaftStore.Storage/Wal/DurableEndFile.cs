@@ -9,8 +9,8 @@ namespace RaftStore.Storage.Wal;
 /// <param name="Epoch">How many times the log has been opened, including this time.</param>
 internal readonly record struct DurableEnd(LogPosition Position, uint Chain, long LastIndex, uint Epoch);
 
-/// <summary>Records how far the log is durable. The file is written after every log sync, before the sync is reported, but is not synced itself. Its value is
-/// exact after a process crash, and may be older after a power failure. A bad record before the durable end is bit rot, never a torn write.</summary>
+/// <summary>Records how far the log is durable. This file is updated after every log sync, before the sync is reported. The file itself is not synced, so its
+/// value is exact after a process crash but may be stale after a power failure. A bad record before the durable end is bit rot, never a torn write.</summary>
 /// <remarks>
 /// The payload of a slot:
 /// <code>

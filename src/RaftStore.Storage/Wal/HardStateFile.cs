@@ -52,12 +52,12 @@ internal sealed class HardStateFile : IDisposable
         return new HardStateFile(slots, new HardState(term, new NodeId(BinaryPrimitives.ReadUInt32LittleEndian(payload[8..]))));
     }
 
-    /// <summary>Makes the value durable in both copies, even if they are equal. The process that wrote a copy may have been killed before its sync, or the sync
-    /// may have failed. Such a copy can be read but is not on the disk.</summary>
+    /// <summary>Rewrites and syncs both copies, even if they already match. The previous process may have died before syncing a copy, or the sync may have
+    /// failed. Such a copy exists only in the page cache.</summary>
     internal void Repair() => Write(Value);
 
     /// <summary>Makes a value durable.</summary>
-    /// <exception cref="StorageIoException">Either the old or the new value is durable; which one is unknown.</exception>
+    /// <exception cref="StorageIoException">It is unknown whether the old or the new value is durable.</exception>
     internal void Write(HardState value)
     {
         Span<byte> payload = stackalloc byte[SlotFile.PayloadBytes];

@@ -2,9 +2,9 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;
 
-/// <summary>Repeatedly reads a log that another process writes. It changes nothing on the disk, so the result may not be durable, and a node must not vote or
-/// acknowledge based on it. Each read makes the same checks as <see cref="WriteAheadLog.Read"/>, but keeps no batches. It skips data that is unchanged since an
-/// earlier read. Not thread-safe.</summary>
+/// <summary>Repeatedly reads a log that another process writes. The reader syncs nothing, so the result may not be durable. A node must not vote or acknowledge
+/// entries based on the result. Each read makes the same checks as <see cref="WriteAheadLog.Read"/>, but keeps no batches. It skips data that is unchanged
+/// since an earlier read. Not thread-safe.</summary>
 /// <param name="directory">The directory of the log.</param>
 /// <param name="cluster">The cluster that the log must belong to.</param>
 public sealed class LogEndReader(string directory, ClusterId cluster)
@@ -29,7 +29,7 @@ public sealed class LogEndReader(string directory, ClusterId cluster)
     /// <param name="snapshot">As for <see cref="WriteAheadLog.Open"/>.</param>
     /// <param name="isUnchanged">Given a path and a length n, returns true if the file's first n bytes have not changed since the last successful read. If the
     /// file was shorter than n bytes at that time, the whole file must be unchanged. If in doubt, return false; then everything is read again.</param>
-    /// <exception cref="DataDirectoryException">As for <see cref="WriteAheadLog.Open"/>, and if no log was started. The next read then starts from
+    /// <exception cref="DataDirectoryException">No log exists, or <see cref="WriteAheadLog.Open"/> would reject it. The next read then starts from
     /// scratch.</exception>
     public void Read(IFileSystem files, EntryId snapshot, Func<string, long, bool> isUnchanged)
     {

@@ -3,7 +3,7 @@ using System.Collections.Immutable;
 namespace RaftStore.Storage.Wal;
 
 /// <summary>Describes the log without its bytes: where it begins and ends, the term of each entry, and how many bytes of records follow any entry. Terms change
-/// rarely, so they are stored as runs; byte totals are stored at regular intervals (marks).</summary>
+/// rarely, so they are run-length encoded. Byte totals are sampled at regular intervals; each sample is called a mark.</summary>
 internal sealed class LogExtent
 {
     private readonly long _markStepBytes;
@@ -108,7 +108,7 @@ internal sealed class LogExtent
         CoveredIndex = Math.Max(CoveredIndex, index);
     }
 
-    /// <summary>Returns the earliest known index after which the log holds at most the given number of bytes.</summary>
+    /// <summary>Returns the index to purge up to, so that at most the given number of bytes remain. The index is rounded up to a mark.</summary>
     internal long IndexBefore(long bytes)
     {
         if (_totalBytes - _purgedTotalBytes <= bytes)

@@ -2,7 +2,7 @@ using System.Globalization;
 
 namespace RaftStore.Storage.Wal;
 
-/// <summary>A position in the log. Everything before it was written earlier. The end of the log only moves forward, because the log is never rewound.</summary>
+/// <summary>A position in the log. Positions are ordered by the time of writing, because the log is append-only.</summary>
 /// <param name="Segment">The segment's sequence number, from 1.</param>
 /// <param name="OffsetBytes">The offset in the segment's file; 0 if the segment's header is not written yet.</param>
 internal readonly record struct LogPosition(long Segment, long OffsetBytes) : IComparable<LogPosition>

@@ -29,7 +29,7 @@ public sealed class LogReader
         _map = new LogMap(EntryId.Zero, [], [], 0);
     }
 
-    /// <summary>Updates the reader's map. The log's thread calls this after a sync, and before it recycles the segments that are not in the list.</summary>
+    /// <summary>Updates the reader's map. The log's thread calls this after each sync, and before it recycles any segment.</summary>
     internal void Follow(LogExtent extent, List<LogSegment> segments, uint epoch)
     {
         ImmutableArray<(long Sequence, long BeforeIndex)> known = _map.Segments;
@@ -46,7 +46,7 @@ public sealed class LogReader
 
     /// <summary>Reads the batches after the last entry whose index and term do not exceed <paramref name="notAfter"/>.</summary>
     /// <param name="notAfter">The upper bound for the index and term of the entry before the result.</param>
-    /// <param name="upTo">Stop at the batch that holds this entry, which is committed and durable here.</param>
+    /// <param name="upTo">Reading stops at the batch that contains this index. The index must be committed, and durable on this node.</param>
     /// <param name="maxBytes">Stop before the result exceeds this many bytes; a single larger batch is returned alone.</param>
     /// <returns>Null if the requested entries were purged.</returns>
     /// <exception cref="DataDirectoryException">The requested entries are damaged on this disk.</exception>
@@ -172,7 +172,7 @@ public sealed class LogReader
             return true;
         }
 
-        // A segment's header proves that the previous segment was read to its end.
+        // The segment's header is used to verify that the previous segment was read to its end.
         private void Begin(SegmentReader reader)
         {
             if (!SegmentHeader.TryDecode(reader.Peek(0, SegmentHeader.Bytes), out SegmentHeader header, out uint crc, out _)

@@ -96,8 +96,8 @@ internal sealed class LogReplay
 
     /// <summary>Delivers the batches up to an index, in order, and drops them from memory.</summary>
     /// <param name="commitIndex">Entries up to this index can no longer be truncated.</param>
-    /// <param name="snapshot">Batches that the snapshot covers are dropped without delivery. Later batches wait until the log is known to follow the
-    /// snapshot.</param>
+    /// <param name="snapshot">Batches that the snapshot covers are dropped without delivery. Later batches are held back until the log is known to continue
+    /// from the snapshot.</param>
     /// <param name="take">Receives a batch.</param>
     internal void Deliver(long commitIndex, EntryId snapshot, Action<EntryBatch> take)
     {
@@ -122,8 +122,8 @@ internal sealed class LogReplay
         _entries.RemoveRange(0, count);
     }
 
-    /// <summary>Checks whether the log continues from the snapshot. A log without the snapshot's last entry is discarded. In that case, the process died after
-    /// renaming the snapshot but before writing the reset record.</summary>
+    /// <summary>Checks whether the log continues from the snapshot. A log without the snapshot's last entry is discarded. That happens if the process died
+    /// after renaming the snapshot but before writing the reset record.</summary>
     /// <param name="error">Why the log and the snapshot are inconsistent, or null.</param>
     internal bool ContinuesFrom(EntryId snapshot, out string? error)
     {

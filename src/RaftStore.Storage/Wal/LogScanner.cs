@@ -16,8 +16,8 @@ internal sealed class ScannedLog
 
     internal required LogReplay Replay { get; init; }
 
-    /// <summary>The segment to inspect if entries are missing before the start of the log. Normally this is the oldest segment in use. If the file before that
-    /// segment still exists, inspect that file instead, because its header may be damaged.</summary>
+    /// <summary>The segment to report if the start of the log is missing. Normally this is the oldest segment in use. If the preceding file still exists, that
+    /// file is reported instead, because its header may be damaged.</summary>
     internal long GapSequence
     {
         get
@@ -49,14 +49,14 @@ internal sealed class ScannedLog
     internal required (DurableEnd Durable, long MaxTerm) ReadBy { get; set; }
 }
 
-/// <summary>The result of an earlier scan of the same log. The next scan uses it to read only what was added since.</summary>
-/// <param name="Log">The earlier scan's result. The next scan modifies it, so it must be discarded if the next scan fails.</param>
+/// <summary>The result of an earlier scan of the same log. With this result, the next scan reads only the new records.</summary>
+/// <param name="Log">The earlier scan's result. The next scan modifies this object, so discard it if that scan fails.</param>
 /// <param name="IsUnchanged">Given a path and a length n, returns true if the file's first n bytes have not changed since the earlier scan. If the file was
 /// shorter than n bytes at that time, the whole file must be unchanged.</param>
 internal readonly record struct CachedScan(ScannedLog Log, Func<string, long, bool> IsUnchanged);
 
-/// <summary>Reads the segments at startup. It follows the chain of records starting with the oldest segment, and uses <see cref="RecoveryTable"/> to decide
-/// what the end of the chain means. It changes nothing on the disk.</summary>
+/// <summary>Reads the segments at startup. The scanner follows the chain of records from the oldest segment. Where the chain stops, <see cref="RecoveryTable"/>
+/// decides whether the log is intact. Nothing on the disk is changed.</summary>
 internal sealed class LogScanner
 {
     /// <summary>How many bytes of a spare file are searched for evidence that the file was in use.</summary>
@@ -133,7 +133,7 @@ internal sealed class LogScanner
         return log;
     }
 
-    /// <summary>Finds the run of consecutive started segments around the durable end.</summary>
+    /// <summary>Finds the segments in use: the consecutive files around the durable end that have a valid header.</summary>
     private List<(long Sequence, SegmentHeader Header, uint Crc)> FindSegmentsInUse()
     {
         List<(long Sequence, SegmentHeader Header, uint Crc)> run = [];
@@ -217,8 +217,8 @@ internal sealed class LogScanner
         FollowChain(log, reader, next);
     }
 
-    /// <summary>Whether this scan can resume where the earlier scan ended. That requires that the segments already read, the term and the epoch are unchanged,
-    /// and that the durable end has not moved back.</summary>
+    /// <summary>Whether this scan can resume where the earlier scan ended. The term, the epoch and the scanned segments must be unchanged, and the durable end
+    /// must not have moved back.</summary>
     private bool CanResume(CachedScan earlier, List<(long Sequence, SegmentHeader Header, uint Crc)> started, long maxTerm)
     {
         List<LogSegment> segments = earlier.Log.Segments;
@@ -308,7 +308,7 @@ internal sealed class LogScanner
     /// <summary>Decides why the chain of records stopped at <see cref="ScannedLog.End"/>: a clean end, a torn write or corruption.</summary>
     private void EndSegment(ScannedLog log, SegmentReader reader, RecordFinding found, SegmentHeader? next)
     {
-        // A segment with a successor was durable to its end, so any bytes after that are from the file's earlier use.
+        // A segment with a successor was synced completely, so any trailing bytes are left over from before the file was recycled.
         TailEvidence evidence = next is null ? TailEvidence.Collect(reader, log.End.OffsetBytes, reader.LengthBytes, _durable.Epoch) : default;
         LogPosition proven = next?.ProvenDurable ?? Later(_durable.Position, evidence.ProvenDurable);
         switch (RecoveryTable.Decide(found, log.End < proven))
@@ -355,7 +355,7 @@ internal sealed class LogScanner
         }
     }
 
-    /// <summary>Checks whether the first spare file was ever in use. If so, it is a segment whose header is corrupt.</summary>
+    /// <summary>Checks whether the first spare file was ever in use. If so, the file is really a segment with a corrupt header.</summary>
     private void CheckSpares(ScannedLog log, CachedScan? earlier)
     {
         if (log.Spares.Count == 0)

@@ -6,10 +6,10 @@ internal sealed class LogSegment(long sequence, long fileBytes, long lastIndex)
     /// <summary>The sequence number in the segment's file name.</summary>
     internal long Sequence { get; } = sequence;
 
-    /// <summary>The log's last index when the segment was started. Earlier segments hold the entries up to this index, unless truncated since.</summary>
+    /// <summary>The log's last index when the segment was started. Entries up to this index are in earlier segments, unless later truncated.</summary>
     internal long BeforeIndex { get; } = lastIndex;
 
-    /// <summary>The length of the segment's file in bytes. A file that one large record has extended keeps its larger size.</summary>
+    /// <summary>The length of the segment's file in bytes. An oversized record extends the file, which then keeps that length.</summary>
     internal long FileBytes { get; set; } = fileBytes;
 
     /// <summary>The segment holds no valid entries after this index; any later entries in it were truncated.</summary>

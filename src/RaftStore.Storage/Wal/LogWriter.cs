@@ -19,8 +19,8 @@ public sealed class LogWriter
     /// the leader's in-flight window. This limit is far above both, so only a bug can reach it.</summary>
     private const long MaxQueuedBytes = 1L << 30;
 
-    /// <summary>How long to wait after a full disk before trying to create a spare segment again, in microseconds. An operator has to free space first, and
-    /// each attempt fills the disk completely again.</summary>
+    /// <summary>The delay before retrying to create a spare segment on a full disk, in microseconds. Frequent retries would be harmful, because each attempt
+    /// fills the disk again until an operator frees space.</summary>
     private const long SpareRetryMicroseconds = 1_000_000;
 
     /// <summary>Maximum bytes per sync. With this limit, even a slow disk completes syncs often enough that the node does not consider the disk hung.</summary>
@@ -115,7 +115,7 @@ public sealed class LogWriter
         }
     }
 
-    /// <summary>How much of the disk the log leaves free when it grows, so that the next snapshot fits.</summary>
+    /// <summary>The disk space that the log must leave free for the next snapshot.</summary>
     public long MinFreeBytes
     {
         set => Volatile.Write(ref _minFreeBytes, value);
@@ -140,8 +140,7 @@ public sealed class LogWriter
         }
     }
 
-    /// <summary>Queues a checkpoint, replacing any queued checkpoint. The checkpoint is written after all earlier requests, when its entry is in the
-    /// log.</summary>
+    /// <summary>Queues a checkpoint, replacing any queued checkpoint. It is written after all earlier requests, so its entry is already in the log.</summary>
     public void Enqueue(Checkpoint checkpoint)
     {
         lock (_gate)
@@ -154,7 +153,7 @@ public sealed class LogWriter
     /// <summary>Asks for a purge of the entries up to <paramref name="index"/>, which a snapshot covers. The purge happens after everything already
     /// queued is written, since the queue may hold some of those entries, or replacements for them.</summary>
     /// <param name="index">The snapshot's last entry.</param>
-    /// <param name="neededAfter">Entries after this one are kept for followers that are behind, within limits; see <see cref="WriteAheadLog.Purge"/>.</param>
+    /// <param name="neededAfter">Entries after this index are kept for lagging followers, up to a size limit; see <see cref="WriteAheadLog.Purge"/>.</param>
     public void RequestPurge(long index, long neededAfter = long.MaxValue)
     {
         lock (_gate)
@@ -193,7 +192,7 @@ public sealed class LogWriter
         }
     }
 
-    /// <summary>Writes and syncs the oldest queued requests, as many as one sync should cover. If there are none, it runs the next housekeeping step.</summary>
+    /// <summary>Writes and syncs the oldest queued requests, up to a size limit. If the queue is empty, runs the next housekeeping step.</summary>
     /// <returns>Null if there was nothing to write or report. If housekeeping changed the available space, the completion repeats the last token. This notifies
     /// a caller that is waiting for space.</returns>
     /// <exception cref="StorageIoException">A write or a sync failed: the node must stop (exit code 4).</exception>
@@ -326,8 +325,7 @@ public sealed class LogWriter
         long logBytes = purgeIndex > _log.CoveredIndex ? 0 : _log.LengthBytes;
         bool wantsSpare = _log.WantsSpare;
 
-        // Even if one slice was written, there may be no space for the rest. The disk counts as having space only when a whole spare segment exists, whether
-        // newly created or recycled.
+        // The disk counts as full until a whole spare segment is ready, either new or recycled. Writing one slice of a spare does not prove that the rest fits.
         _isDiskFull &= wantsSpare;
         bool isPreallocating = wantsSpare && !_isDiskFull;
         bool changed = reservedBytes != _reservedBytes || logBytes != _logBytes || isPreallocating != _isPreallocating;

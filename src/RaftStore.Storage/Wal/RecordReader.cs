@@ -56,7 +56,7 @@ internal static class RecordReader
             return RecordFinding.Unknown;
         }
 
-        // Only now is the length known to be small enough to allocate.
+        // The length has now been validated, so it is safe to allocate.
         return header.Kind == RecordKind.Batch ? ReadBatch(reader, header, crc, wantedAfter, out record) : ReadEntryId(reader, header, crc, out record);
     }
 

@@ -12,10 +12,10 @@ internal enum RecordFinding
     /// <summary>Old bytes that the last process did not write. They come from a recycled segment, or from an earlier process's lost write.</summary>
     Stale,
 
-    /// <summary>A header that has this position and the last process's epoch, but fails its checksum.</summary>
+    /// <summary>A header with the expected position and the latest epoch, but a wrong checksum.</summary>
     DamagedHeader,
 
-    /// <summary>An intact, chained header for this position, whose body fails its checksum or extends past the end of the file.</summary>
+    /// <summary>The header is intact and chained, but the body has a wrong checksum or extends past the end of the file.</summary>
     DamagedBody,
 
     /// <summary>An intact, chained record of a kind that this version never writes.</summary>

@@ -2,16 +2,16 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;
 
-/// <summary>Files that are ready to become segments. Each is filled with zeros or recycled, so writing to it allocates no space and changes no metadata. Each
-/// file already has its final name, so switching to it needs no directory sync.</summary>
+/// <summary>Files that are ready to become segments. Each file is zero-filled or recycled, so writes allocate no space and change no metadata. Each file
+/// already has its final name, so switching to it needs no directory sync.</summary>
 internal sealed class SegmentPool
 {
     /// <summary>How much of a spare segment is written and synced at a time. A commit queued behind one slice waits only 10 ms on a slow disk (100
     /// MiB/s).</summary>
     private const int SliceBytes = 1 << 20;
 
-    /// <summary>Zeros are written in small pieces. Linux caches a file in folios as large as the writes that created them, and on ext4 every later write and
-    /// sync walks a whole folio.</summary>
+    /// <summary>Zeros are written in small pieces. Large writes make Linux cache the file in large folios. On ext4, every later write and sync would then walk
+    /// a whole large folio.</summary>
     private const int ZeroWriteBytes = 32 << 10;
 
     private const string BuildName = "spare" + DurableFiles.TemporarySuffix;
@@ -41,7 +41,7 @@ internal sealed class SegmentPool
     /// <summary>Bytes available for records in the spares.</summary>
     internal long SpareBytes => (long)_spareCount * (_options.SegmentBytes - SegmentHeader.Bytes);
 
-    /// <summary>Bytes already written of the unfinished spare.</summary>
+    /// <summary>How many bytes of the unfinished spare have been written.</summary>
     internal long BuiltBytes { get; private set; }
 
     private string BuildPath => DurableFiles.Combine(_directory, BuildName);

@@ -7,7 +7,7 @@ namespace RaftStore.Storage.Wal;
 /// for the buffer is written directly from its own memory.</summary>
 internal sealed class SegmentWriter
 {
-    /// <summary>Maximum buffer size. Up to this size, one write costs the same as several small writes. The buffer fits four full-size batches.</summary>
+    /// <summary>Maximum buffer size. Records are combined into single writes of up to this size. The buffer fits four full-size batches.</summary>
     private const int MaxBufferBytes = 1 << 20;
 
     /// <summary>The size of a page in the kernel's file cache.</summary>

@@ -88,8 +88,8 @@ internal sealed class SlotFile : IDisposable
         }
     }
 
-    /// <summary>Writes a value to both slots, syncing the first slot before writing the second. The slot with the newest value is overwritten last, because it
-    /// holds the only copy if the other slot is damaged.</summary>
+    /// <summary>Writes a value to both slots, syncing the first slot before writing the second. The newer slot is overwritten last, because the older slot may
+    /// be damaged, which would leave no intact copy.</summary>
     internal void WriteBothDurably(ReadOnlySpan<byte> payload)
     {
         _sequence++;

@@ -8,8 +8,8 @@ internal readonly record struct TailEvidence(LogPosition ProvenDurable, long Tor
     private const int WindowBytes = 16 << 10;
 
     /// <summary>Searches for intact records after a position. A record names its own segment and offset, so leftovers in a recycled segment are not mistaken
-    /// for current records. A record also stores the log's durable end at the time of writing. That position stays durable, because the log is never
-    /// rewound.</summary>
+    /// for current records. A record also stores how far the log was durable when the record was written. That position stays durable, because the log is
+    /// append-only.</summary>
     /// <param name="limitBytes">Where to stop searching.</param>
     internal static TailEvidence Collect(SegmentReader reader, long fromBytes, long limitBytes, uint epoch)
     {

@@ -3,8 +3,8 @@ using RaftStore.Storage.Files;
 namespace RaftStore.Storage.Wal;
 
 /// <summary>Rewrites and syncs the log's last segment if that segment has bytes beyond the recorded durable end.</summary>
-/// <remarks>A sync alone is not enough. After a failed sync, Linux still returns the written bytes but marks their pages clean. The next sync then succeeds
-/// without writing them, and a power failure loses them. Only pages that are written again reach the disk.</remarks>
+/// <remarks>A sync alone is not enough. After a failed sync, Linux keeps the unwritten pages in its cache but marks them clean. The next sync skips those pages
+/// and succeeds, so a power failure would lose the data. Only pages that are written again reach the disk.</remarks>
 internal static class TailRewriter
 {
     /// <summary>How much is read and written at a time.</summary>

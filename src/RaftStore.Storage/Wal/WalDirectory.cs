@@ -3,8 +3,8 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;
 
-/// <summary>The files in the log's directory: <c>hardstate</c>, <c>durable</c>, and segments named with sixteen hexadecimal digits. Their creation order lets
-/// startup tell an uninitialized log from a log that lost a file.</summary>
+/// <summary>The files in the log's directory: <c>hardstate</c>, <c>durable</c>, and segments named with sixteen hexadecimal digits. They are created in a fixed
+/// order, so startup can distinguish an uninitialized log from a log with a missing file.</summary>
 internal static class WalDirectory
 {
     /// <summary>The advice that error messages give the operator when the log cannot be trusted.</summary>

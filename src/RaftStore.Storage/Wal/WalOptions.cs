@@ -10,11 +10,11 @@ public sealed class WalOptions
     /// <summary>Maximum number of purged segments kept for reuse, besides the one spare that is always ready.</summary>
     public int MaxRecycledSegments { get; init; } = 2;
 
-    /// <summary>Maximum bytes of the log kept for followers that are behind, even though a snapshot covers them. At most a quarter of the otherwise free disk
-    /// space is used. A follower that needs more gets the snapshot. If the disk fills up, these entries are released.</summary>
+    /// <summary>Maximum bytes of entries kept for lagging followers after a snapshot. These entries use at most a quarter of the available disk space. A
+    /// follower that is further behind gets the snapshot. If the disk fills up, these entries are released.</summary>
     public long MaxRetainedBytes { get; init; } = 1L << 30;
 
-    /// <summary>How many bytes to retain: at most a quarter of the available space (free space plus the log's own). The rest is for the next snapshot, and for
+    /// <summary>How many bytes to retain: at most a quarter of the available space (free space plus the log's size). The rest is for the next snapshot, and for
     /// the entries written before that snapshot.</summary>
     internal long RetainedBytes(long availableBytes) => Math.Min(MaxRetainedBytes, availableBytes / 4);
 }

@@ -44,7 +44,7 @@ public sealed class WriteAheadLog : IDisposable
         Reader = new LogReader(files, directory);
     }
 
-    /// <summary>Opens the log of a data directory, or creates an empty one, and recovers the entries after <paramref name="snapshot"/>. That argument is the
+    /// <summary>Opens the log of a data directory, or creates an empty one, and recovers the entries after <paramref name="snapshot"/>. The argument is the
     /// last entry of the newest valid snapshot, or (0, 0) if there is none.</summary>
     /// <param name="sink">Receives committed entries while they are read; null to get them all in <paramref name="recovered"/>.</param>
     /// <exception cref="DataDirectoryException">The log is damaged, is from another cluster, has a newer format, or starts after the snapshot ends.</exception>
@@ -81,8 +81,8 @@ public sealed class WriteAheadLog : IDisposable
     }
 
     /// <summary>Reads what <see cref="Open"/> would recover, and changes nothing on the disk. The result may not be durable, so a node must not vote or
-    /// acknowledge based on it.</summary>
-    /// <exception cref="DataDirectoryException">As for <see cref="Open"/>, and if no log was started.</exception>
+    /// acknowledge entries based on it.</summary>
+    /// <exception cref="DataDirectoryException">No log exists, or <see cref="Open"/> would reject it.</exception>
     public static RecoveredLog Read(IFileSystem files, string directory, ClusterId cluster, WalOptions options, EntryId snapshot, ReplaySink? sink = null)
     {
         using HardStateFile hardState = HardStateFile.Open(files, directory, cluster);
@@ -116,8 +116,8 @@ public sealed class WriteAheadLog : IDisposable
     /// <summary>True if no spare segment is ready: call <see cref="PrepareSpare"/> when there is nothing else to do.</summary>
     public bool WantsSpare => _pool.NeedsSpare && _failure is null;
 
-    /// <summary>True if the spare segment is behind schedule and must be written even though the log is busy. Once a quarter of the current segment is full,
-    /// the spare is written twice as fast as the segment fills, so the spare is ready when the segment is three quarters full.</summary>
+    /// <summary>True if the spare segment is behind schedule and must be written even though the log is busy. The schedule starts when the current segment is a
+    /// quarter full, and completes the spare when the segment is three quarters full.</summary>
     internal bool IsSpareLate => WantsSpare && _pool.BuiltBytes < 2 * (_writer.EndBytes - (_options.SegmentBytes / 4));
 
     /// <summary>Adds a request to the next <see cref="Sync"/>. The request's hard state is durable when this returns, so no entry can reach the disk before its

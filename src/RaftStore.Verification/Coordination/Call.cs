@@ -25,7 +25,7 @@ public enum CallOutcome
     /// <summary>The request succeeded.</summary>
     Done,
 
-    /// <summary>The request was refused because the lease, the session or the hold on the lock has ended.</summary>
+    /// <summary>The request was refused because the lease, the session or the lock ownership has ended.</summary>
     Gone,
 
     /// <summary>The request was refused for another reason, and changed nothing.</summary>

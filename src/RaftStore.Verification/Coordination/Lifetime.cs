@@ -1,12 +1,12 @@
 namespace RaftStore.Verification.Coordination;
 
-/// <summary>The life of one lease, one session or one hold on a lock, as seen by the client that owns it.</summary>
+/// <summary>The history of one lease, session or lock acquisition, as its client saw it.</summary>
 /// <param name="TtlUs">The lease's time to live, in microseconds.</param>
-/// <param name="Calls">The acknowledged grant, then all other requests. Each request was sent after the previous request completed or was
-/// abandoned.</param>
+/// <param name="Calls">The acknowledged grant, then all other requests. Each request was sent after the previous request completed or was abandoned.</param>
 public sealed record Lifetime(long TtlUs, IReadOnlyList<Call> Calls)
 {
-    /// <summary>Cluster time moves in ticks of 10 ms, which is 1 % of the shortest lease, and a node's clock may run faster than the clients'.</summary>
+    /// <summary>The allowed clock error. Cluster time moves in ticks of 10 ms, or 1 % of the shortest lease. A node's clock may also run faster than the
+    /// clients' clock.</summary>
     private const int ClockErrorPercent = 5;
 
     /// <summary>The request that granted the lease, the session or the lock.</summary>
@@ -15,7 +15,7 @@ public sealed record Lifetime(long TtlUs, IReadOnlyList<Call> Calls)
     /// <summary>The part of the time to live that a client can rely on.</summary>
     internal long SafeTtlUs => TtlUs * (100 - ClockErrorPercent) / 100;
 
-    /// <summary>The earliest time at which a lease or a hold may end.</summary>
+    /// <summary>The earliest time at which the lease or the lock ownership may end.</summary>
     /// <remarks>A renewal counts from the time it was sent, and only if it was acknowledged. A release counts from the time it was sent, unless it was refused.
     /// So a slow client, node or network can only make this time earlier.</remarks>
     internal long SafeUntilUs() => Math.Min(

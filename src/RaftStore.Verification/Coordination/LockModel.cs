@@ -2,19 +2,20 @@ using static System.FormattableString;
 
 namespace RaftStore.Verification.Coordination;
 
-/// <summary>Checks that a lock's tokens only increase, that its holders never overlap, and that no fenced write is applied after a later grant. Each hold on
-/// the lock is also checked as a lease.</summary>
-/// <remarks>Grants with an unknown outcome are left out. That is safe: each rule holds for any two holders, not only for neighbours.</remarks>
+/// <summary>Checks that a lock's tokens only increase, that its holders never overlap, and that no fenced write is applied after a later grant. Each
+/// acquisition of the lock is also checked as a lease.</summary>
+/// <remarks>Grants with an unknown outcome are left out. Omitting them is safe, because each rule applies to any two holders, not only to consecutive
+/// holders.</remarks>
 public static class LockModel
 {
     /// <summary>The broken rules; empty if there are none.</summary>
-    /// <param name="holds">All acknowledged holds on one lock, in any order.</param>
+    /// <param name="holds">All acknowledged acquisitions of one lock, in any order.</param>
     public static IEnumerable<RuleViolation> Check(IEnumerable<Lifetime> holds)
     {
         Lifetime[] byToken = [.. holds.OrderByDescending(TokenOf)];
         ILookup<long, long> revisions = byToken.SelectMany(AppliedWrites).ToLookup(write => write.Token, write => write.Revision);
 
-        // Among the grants with a higher token, Next has the lowest token and First completed first.
+        // Two of the grants with a higher token: the one with the lowest token (Next), and the one that completed first (First).
         (Call Next, Call First)? later = null;
         foreach (Lifetime hold in byToken)
         {

@@ -56,7 +56,7 @@ internal sealed record KeyEvent
     /// <summary>The written value.</summary>
     public string? Written { get; init; }
 
-    /// <summary>The revision that the write created. For an event without an effect, the store's revision at that time. -1 if unknown.</summary>
+    /// <summary>The revision that the write created. If the event changed nothing, this is the store's revision. The value is -1 if unknown.</summary>
     public long Revision { get; init; } = -1;
 
     /// <summary>The highest revision in any response that arrived before this operation was sent.</summary>
@@ -73,7 +73,7 @@ internal sealed record KeyEvent
     /// before the response.</summary>
     public bool IsPast { get; init; }
 
-    /// <summary>The same event with an unknown outcome: a read proves nothing, and a write may or may not have happened.</summary>
+    /// <summary>Returns a copy of the event with an unknown outcome. A read then proves nothing, and a write may or may not have happened.</summary>
     /// <returns>Null if the event then proves nothing.</returns>
     public KeyEvent? Weakened() => Effect == Effect.None ? null : this with
     {
@@ -81,7 +81,7 @@ internal sealed record KeyEvent
         To = long.MaxValue,
         Revision = -1,
         Floor = Floor.None,
-        // The condition is still known, but what a delete observed is not.
+        // Keep the condition, but drop what a delete observed.
         Requirement = Source.Condition switch
         { { IsAbsent: true } => Requirement.Absent, { IsExists: true } => Requirement.Present, { IsRevision: true } => Requirement.Revision,
             _ => Requirement.Any

@@ -2,11 +2,11 @@ using RaftStore.Verification.Operations;
 
 namespace RaftStore.Verification.Keys;
 
-/// <summary>Converts operations into what they prove about one key.</summary>
+/// <summary>Converts operations into events on a single key.</summary>
 internal static class KeyEvents
 {
     /// <summary>Converts a single-key operation into an event; null if the operation proves nothing.</summary>
-    /// <param name="contradiction">How the response contradicts itself, if it does.</param>
+    /// <param name="contradiction">Describes a contradiction within the response; null if there is none.</param>
     public static KeyEvent? Of(Operation operation, Floor floor, out string? contradiction)
     {
         contradiction = null;
@@ -36,7 +36,7 @@ internal static class KeyEvents
         return Failed(blank, operation, out contradiction);
     }
 
-    /// <summary>What a range operation proves about one of its keys; null if nothing.</summary>
+    /// <summary>Converts a range operation into an event on one of its keys; null if the operation proves nothing about the key.</summary>
     /// <param name="item">The key's item in the response; null if the response did not include the key.</param>
     public static KeyEvent? OfRange(Operation operation, ReadItem? item, Floor floor)
     {
@@ -79,7 +79,7 @@ internal static class KeyEvents
         _ => blank,
     };
 
-    /// <summary>What a completed write proves if it changed nothing.</summary>
+    /// <summary>Creates the event for a completed write that changed nothing.</summary>
     private static KeyEvent? Failed(KeyEvent blank, Operation operation, out string? contradiction)
     {
         Precondition condition = operation.Condition;

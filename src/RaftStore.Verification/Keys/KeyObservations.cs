@@ -3,7 +3,7 @@ using static RaftStore.Verification.Operations.OperationFormatter;
 
 namespace RaftStore.Verification.Keys;
 
-/// <summary>What is known about one key before any search: who wrote which value, at which revision, and who saw it.</summary>
+/// <summary>The facts about one key that need no search: each value's writer, revision and readers.</summary>
 /// <remarks>Values are unique, so an observed value identifies its write and has only one revision. These facts alone reveal dirty reads, writes that took
 /// effect twice, and reads of a value before its write was sent.</remarks>
 internal sealed class KeyObservations
@@ -155,7 +155,7 @@ internal sealed class KeyObservations
         return low == 0 ? null : known[low - 1];
     }
 
-    /// <summary>Records a contradiction. Only the first is kept, since later ones are often its consequences.</summary>
+    /// <summary>Records a contradiction. Only the first contradiction is kept, because it often causes the later ones.</summary>
     public void Contradict(Contradiction contradiction) => Contradiction ??= contradiction;
 
     private bool HasKnownPlace(KeyEvent entry) =>

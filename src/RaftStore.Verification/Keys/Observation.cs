@@ -14,7 +14,7 @@ internal readonly record struct Observation(Operation By, string Value, long Mod
 /// <param name="Event">The write.</param>
 internal readonly record struct KnownWrite(long Revision, string? Value, KeyEvent Event);
 
-/// <summary>A revision that some client has seen. It is a lower bound for the revision of any request sent later.</summary>
+/// <summary>A revision that some client has seen. This revision is a lower bound for the revision of any request sent later.</summary>
 /// <param name="Revision">The revision; -1 for none.</param>
 /// <param name="By">The event whose response contained the revision.</param>
 internal readonly record struct Floor(long Revision, Operation? By)

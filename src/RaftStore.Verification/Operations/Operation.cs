@@ -28,7 +28,8 @@ public enum OperationOutcome
     /// <summary>The operation certainly changed nothing, and its response proves nothing.</summary>
     NotApplied,
 
-    /// <summary>The operation may have taken effect, or may do so later or never. Requests still in progress at the end count as unknown.</summary>
+    /// <summary>The operation may have taken effect, may take effect later, or may never take effect. Requests still in progress at the end count as
+    /// unknown.</summary>
     Unknown,
 }
 
@@ -43,16 +44,16 @@ public readonly record struct ReadItem(string Key, string Value, long ModRevisio
 /// the store. A revision of -1 means unknown, which weakens the check. </remarks>
 public sealed record Operation
 {
-    /// <summary>The client. A client has one request in progress at a time, but nothing here depends on that.</summary>
+    /// <summary>The client. A client has one request in progress at a time, but the checker does not rely on this.</summary>
     public required int Client { get; init; }
 
     /// <summary>The kind of request.</summary>
     public required OperationKind Kind { get; init; }
 
-    /// <summary>The key; for a range its first key, inclusive.</summary>
+    /// <summary>The key, or the inclusive start of a range.</summary>
     public required string Key { get; init; }
 
-    /// <summary>For a range: its end, exclusive; null for no end. A truncated page ends right after its last key.</summary>
+    /// <summary>The exclusive end of a range; null if the range is unbounded. A truncated page ends right after its last key.</summary>
     public string? End { get; init; }
 
     /// <summary>When the request was sent, in any unit of a monotonic clock.</summary>
@@ -64,19 +65,19 @@ public sealed record Operation
     /// <summary>The outcome.</summary>
     public required OperationOutcome Outcome { get; init; }
 
-    /// <summary>The value that a put writes or a get found; null if the key did not exist.</summary>
+    /// <summary>The value that a put wrote or a get returned; null if the key did not exist.</summary>
     public string? Value { get; init; }
 
     /// <summary>The condition of a write.</summary>
     public Precondition Condition { get; init; }
 
-    /// <summary>For a completed write: whether it changed the store. False if the condition failed, and for a deletion that found nothing.</summary>
+    /// <summary>For a completed write: whether it changed the store. False if the condition failed or a deletion found no key.</summary>
     public bool Changed { get; init; }
 
     /// <summary>The revision that a write created; for other operations, the store's revision in the response. -1 if unknown.</summary>
     public long Revision { get; init; } = -1;
 
-    /// <summary>For a get and a failed condition: the revision that last wrote the key; 0 if the key did not exist, -1 if unknown.</summary>
+    /// <summary>For a get, or a write whose condition failed: the revision that last wrote the key; 0 if the key did not exist, -1 if unknown.</summary>
     public long ModRevision { get; init; } = -1;
 
     /// <summary>For a historical read: the requested revision; -1 for a read of the latest revision.</summary>

@@ -175,7 +175,7 @@ internal sealed class HistoryDrawing
         _ => throw new ArgumentOutOfRangeException(nameof(operation), operation.Kind, null),
     };
 
-    /// <summary>An operation in the drawing. The number is its position among the violation's operations; 0 for any other operation.</summary>
+    /// <summary>An operation in the drawing. The violation's operations are numbered in order; all other operations have the number 0.</summary>
     private sealed class Bar(Operation operation, int number, double x, double right)
     {
         public Operation Operation { get; } = operation;

@@ -1,7 +1,7 @@
 namespace RaftStore.Verification.Pages;
 
-/// <summary>A time axis that shows only the periods with activity and cuts out the rest. For example, a stale read may come minutes after the write it missed,
-/// although each operation takes only a millisecond.</summary>
+/// <summary>A time axis that shows only the periods with activity and cuts out the rest. For example, a write and a stale read may each take a millisecond, but
+/// be minutes apart.</summary>
 internal sealed class TimeAxis
 {
     private const double CutWidth = 46;
@@ -50,7 +50,7 @@ internal sealed class TimeAxis
         return Right;
     }
 
-    /// <summary>Merges periods whose gap is shorter than the longest period, and adds some space around each.</summary>
+    /// <summary>Merges two periods if the gap between them is shorter than the longest period. Adds padding around each period.</summary>
     private static List<(long From, long To)> Merge(List<(long From, long To)> spans)
     {
         long longest = Math.Max(1, spans.Max(span => span.To - span.From));

@@ -3,8 +3,8 @@ using RaftStore.Verification.Operations;
 
 namespace RaftStore.Verification.Revisions;
 
-/// <summary>Tracks when each revision was first seen by any client, over all keys, and checks the requests that were sent later.</summary>
-/// <remarks>The store has a single revision that only increases. A request sent after a response must be ordered after that response: a read returns the
+/// <summary>Tracks when any client first saw each revision, across all keys. Checks later requests against these revisions.</summary>
+/// <remarks>The store has a single revision that only increases. A request sent after a response must be ordered after that response. So a read returns the
 /// response's revision or a higher one, and a write creates a higher revision.</remarks>
 internal sealed class ObservedRevisions
 {

@@ -60,8 +60,8 @@ internal sealed class RangeChecker
         }
     }
 
-    /// <summary>Checks each range against the keys whose state is known at the range's revision. For every other key, the range becomes a read in that key's
-    /// search.</summary>
+    /// <summary>Checks each range directly against every key that has a known state at the range's revision. For every other key, the range becomes a read in
+    /// that key's search.</summary>
     public void Check()
     {
         HashSet<string> settled = [.. _facts.Values.Where(facts => facts.IsSettled).Select(facts => facts.Key)];

@@ -1,7 +1,7 @@
 namespace RaftStore.Verification.Search;
 
 /// <summary>The starts and ends of all operations, ordered by time. Linearizing an operation removes its start and end from the list. Backtracking restores
-/// them in reverse order (Lowe's undo list). Every operation that starts before the first end may come next.</summary>
+/// them in reverse order (Lowe's undo list). An operation may be linearized next if it starts before the first remaining end.</summary>
 internal sealed class EventOrder
 {
     private readonly int[] _next;
@@ -39,7 +39,7 @@ internal sealed class EventOrder
     public int First => _next[2 * _count] is int node && node < _count ? node : -1;
 
     /// <summary>The next operation that may be linearized, after the given candidate.</summary>
-    /// <returns>-1 if a remaining operation ends before the next one starts.</returns>
+    /// <returns>-1 if a remaining operation ends before the next candidate starts.</returns>
     public int After(int operation)
     {
         int node = _next[operation];

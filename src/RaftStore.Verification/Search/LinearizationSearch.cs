@@ -2,7 +2,6 @@ using RaftStore.Verification.Keys;
 
 namespace RaftStore.Verification.Search;
 
-/// <summary>The outcome of a search.</summary>
 internal enum SearchEnd
 {
     Found,
@@ -12,14 +11,14 @@ internal enum SearchEnd
 
 /// <summary>Searches for an order of one key's operations that respects time and revisions and explains every response. It uses Wing and Gong's algorithm with
 /// Lowe's undo list, and remembers the positions it has visited. An instance runs once.</summary>
-/// <remarks> Four more rules keep the search short. A read that matches the state is linearized at once and never reconsidered. It changes nothing, so it could
-/// move to the front of any valid continuation. A value is not overwritten while some read still has to see it, because no value is written twice. Writes with
-/// known revisions have a fixed order, and a response's revision puts it between two of those writes. Optional writes are tried only directly before an
-/// operation that does not fit without them (see <see cref="SearchProblem"/>). </remarks>
+/// <remarks> Four more rules keep the search short. A read that matches the state is linearized at once and never reconsidered. Such a read changes nothing, so
+/// it can always come first. A value is not overwritten while a remaining read observes it, because no value is written twice. Writes with known revisions have
+/// a fixed order, and a response's revision fixes the operation's position among these writes. An optional write is tried only if the next operation does not
+/// match the state without it (see <see cref="SearchProblem"/>). </remarks>
 internal sealed class LinearizationSearch
 {
     /// <summary>The sequences of optional writes to try before an operation that does not match the state. Two writes are enough, because one deletion and one
-    /// put can reach any state. "Conditional" stands for a write that is conditional on the current revision.</summary>
+    /// put can reach any state. "Conditional" means a write whose condition is the current revision.</summary>
     private static readonly Optional[][] Chains =
     [
         [],
@@ -46,7 +45,7 @@ internal sealed class LinearizationSearch
     private int _knownNext;
     private int _last = -1;
 
-    /// <summary>Caches the remaining operation that ends first, while the next operation is being chosen; -1 if not computed yet.</summary>
+    /// <summary>The remaining operation that ends first; -1 if not computed yet. The value is cached while the next operation is chosen.</summary>
     private int _firstEnd = -1;
 
     public LinearizationSearch(SearchProblem problem, SearchLimits limits)
@@ -77,13 +76,11 @@ internal sealed class LinearizationSearch
         ConditionalPut,
     }
 
-    /// <summary>The number of steps taken.</summary>
     public long Steps { get; private set; }
 
     /// <summary>The longest order found: the linearized operations, and the candidates that did not fit next.</summary>
     public DeadEnd Furthest { get; private set; } = new(0, [], default, [], []);
 
-    /// <summary>Runs the search.</summary>
     public SearchEnd Run()
     {
         int resumeAt = -1;
@@ -141,11 +138,11 @@ internal sealed class LinearizationSearch
         return false;
     }
 
-    /// <summary>True if a read can be linearized here without trying alternatives. That is safe if the read leaves the search state unchanged, because no other
-    /// operation is affected. Otherwise, the read's revision S forces every later write to have a higher revision, so the read might have to come later. But a
-    /// read that fits here cannot fit after a later write with a known revision. A read that saw a value cannot fit after any later write. In the remaining
-    /// case, the key is deleted and recreated (or the reverse) before the read's later position. That requires a put with an unknown revision or, for
-    /// <see cref="Requirement.NotRevision"/>, any write with an unknown revision.</summary>
+    /// <summary>True if a read can be linearized here without trying alternatives. No alternatives are needed if the read leaves the search state unchanged,
+    /// because no other operation is affected. Otherwise, the read's revision S forces every later write to have a higher revision, so the read might have to
+    /// come later. However, a read that matches the current state cannot match after a later write with a known revision. A read that saw a value cannot match
+    /// after any later write. In the remaining case, the key is deleted and recreated (or the reverse) before the read's later position. This case requires a
+    /// put with an unknown revision or, for <see cref="Requirement.NotRevision"/>, any write with an unknown revision.</summary>
     private bool MayBeForced(in Placed placed, in SearchState after) =>
         after == _state || placed.Revision < 0 || placed.Requirement is Requirement.Value
             || (placed.Requirement is Requirement.Absent or Requirement.Present && !_problem.HasPutOfUnknownRevision);
@@ -378,7 +375,7 @@ internal sealed class LinearizationSearch
 /// <param name="Depth">The number of linearized operations.</param>
 /// <param name="Placed">The linearized operations, in order; empty if the history is too long to describe.</param>
 /// <param name="State">The key's state after those operations.</param>
-/// <param name="Next">The candidates that may come next by time; none of them fits.</param>
+/// <param name="Next">The operations that real time allows next. None of them matches the state.</param>
 /// <param name="Awaited">The later operations that must still observe the key's current value.</param>
 internal sealed record DeadEnd(int Depth, IReadOnlyList<KeyEvent> Placed, SearchState State, IReadOnlyList<KeyEvent> Next, IReadOnlyList<KeyEvent> Awaited)
 {

@@ -4,8 +4,8 @@ namespace RaftStore.Verification.Search;
 
 /// <summary>The visited positions of a search: which operations are linearized, and the key's state after them. A position that failed once always fails, so it
 /// is not entered again.</summary>
-/// <remarks>Positions are stored and compared bit by bit. Operations are linearized roughly in the order they were sent. All bits before the first remaining
-/// operation are set, so only the words from that operation onwards are stored.</remarks>
+/// <remarks>Positions are stored and compared bit by bit. Operations are linearized roughly in the order they were sent. So the leading bits of a position are
+/// all set, and the cache stores only the words from the first remaining operation onwards.</remarks>
 internal sealed class SearchCache(long maxBytes)
 {
     private const int HeaderWords = 6;

@@ -4,11 +4,11 @@ namespace RaftStore.Verification.Search;
 
 /// <summary>An operation that must be linearized.</summary>
 /// <param name="Event">What the operation observed and changed.</param>
-/// <param name="From">The earliest time the operation can take effect: when it was sent, or when the write it saw was sent.</param>
+/// <param name="From">The earliest time the operation can take effect: its own send time, or the send time of the write that it observed.</param>
 /// <param name="To">The latest time the operation can take effect: its response, or the first response that shows its effect.</param>
 /// <param name="Requirement">What the operation requires of the key's state before it takes effect.</param>
 /// <param name="RequiredValue">For <see cref="Requirement.Value"/> and <see cref="Requirement.NotRevision"/>: the number of the value, from 1.</param>
-/// <param name="Writes">The number of the value it writes; 0 for a deletion and for an operation without effect.</param>
+/// <param name="Writes">The number that identifies the written value; 0 for a deletion and for an operation without effect.</param>
 /// <param name="Revision">The revision that a write created, or the revision in the response to any other operation; -1 if unknown.</param>
 internal readonly record struct Placed(KeyEvent Event, long From, long To, Requirement Requirement, int RequiredValue, int Writes, long Revision)
 {
@@ -26,17 +26,18 @@ internal enum OptionalWriteKind
 
 /// <summary>The search problem for one key: the operations for which the search must find an order. Immutable once built.</summary>
 /// <remarks>
-/// <para> <b>What is left out, and why that is safe.</b> If a client saw the value of a write with an unknown outcome, the write happened. It becomes an
-/// ordinary operation that ends when its value was first seen. A write that nobody saw is optional. Take any valid order in which an optional write u takes
+/// <para><b>What is left out, and why that is safe.</b> A write with an unknown outcome has certainly happened if a client saw its value. Such a write becomes
+/// an ordinary operation that ends when the value was first seen. A write that nobody saw is optional. Take any valid order in which an optional write u takes
 /// effect. If the next operation does not depend on the state, that operation is an unconditional write and overwrites u. Then the order is also valid without
-/// u. So u is needed only if the very next operation depends on u's effect. Nobody saw an optional put's value, so that operation can only learn that the key
-/// exists, or is no longer at some revision: <see cref="Requirement.Present"/>, <see cref="Requirement.NotRevision"/>, or a revision that no known write has. A
-/// put is dropped unless such an operation ends after the put was sent. Likewise, a deletion is needed only before an operation that found the key absent or no
-/// longer at some revision, or before a needed optional put-if-absent. </para>
-/// <para> <b>Optional writes of one kind are interchangeable</b>: a deletion leaves nothing and an unseen put leaves some unseen value, so writes of one kind
-/// differ only in when they were sent. If an order uses a later write before or instead of an earlier write of the same kind, the two can be swapped. So each
-/// kind is a queue that is consumed in order, and a search position only stores how many writes were used. A write conditional on a revision can take effect
-/// only while the key is at that revision. That happens only once, so such writes need no count. </para> </remarks>
+/// u. So u is needed only if the very next operation depends on u's effect. Nobody saw an optional put's value, so the next operation can learn only that the
+/// key exists or has changed. Its requirement is then <see cref="Requirement.Present"/>, <see cref="Requirement.NotRevision"/>, or a revision that no known
+/// write has. A put is dropped unless such an operation ends after the put was sent. Likewise, a deletion is needed only before an operation that found the key
+/// absent or changed, or before a needed optional put-if-absent.</para>
+/// <para><b>Optional writes of one kind are interchangeable</b>: every deletion removes the key, and every unseen put writes an unseen value. So writes of one
+/// kind differ only in their send times. Any valid order stays valid if these writes are used in send order. So each kind is a queue that is consumed in order,
+/// and a search position only stores how many writes were used. A write conditional on a revision can take effect only while the key is at that revision. The
+/// key is at each revision only once, so such writes need no count.</para>
+/// </remarks>
 internal sealed class SearchProblem
 {
     private readonly long[] _revisionOfValue;
@@ -64,7 +65,7 @@ internal sealed class SearchProblem
     /// <summary>The usable writes of each <see cref="OptionalWriteKind"/>, ordered by the time they were sent.</summary>
     public KeyEvent[][] Optional { get; }
 
-    /// <summary>Optional writes conditional on a revision, keyed by the number of the value written at that revision.</summary>
+    /// <summary>The optional writes that are conditional on a revision. The dictionary key is the number of the value at that revision.</summary>
     public Dictionary<int, KeyEvent[]> Conditional { get; }
 
     /// <summary>Whether there is any optional write.</summary>
@@ -133,7 +134,7 @@ internal sealed class SearchProblem
         long from = entry.From;
         if (entry.IsPast)
         {
-            // A read of a past revision may be linearized long before it was sent, but not before the last write up to that revision.
+            // A historical read may be linearized long before it was sent. It must still follow the last write at or before its revision.
             from = facts.NewestUpTo(entry.Revision)?.Event.From ?? long.MinValue;
         }
 

@@ -4,7 +4,7 @@ namespace RaftStore.Verification.Search;
 /// <param name="Value">The number of the key's value, from 1; 0 if the key does not exist; <see cref="Unseen"/> for a value that nobody saw.</param>
 /// <param name="MinRevision">The revision of the last write or, if that is unknown, a lower bound for it.</param>
 /// <param name="CompletedAt">The highest revision of any response linearized so far; a later write must have a higher revision.</param>
-/// <param name="IsBound">True if the last write's revision was unknown, and a later operation shows that the revision is <c>MinRevision</c>.</param>
+/// <param name="IsBound">True if a later operation proves that the last write's unknown revision is <c>MinRevision</c>.</param>
 internal readonly record struct SearchState(int Value, long MinRevision, long CompletedAt, bool IsBound)
 {
     public const int Absent = 0;

@@ -10,7 +10,7 @@ internal static class StatusCommand
     private static readonly string[] Headings =
         ["member", "address", "role", "term", "leader", "commit", "applied", "lag", "revision", "keys", "state hash", "version", "health"];
 
-    /// <summary>The columns that a narrow terminal drops, in this order.</summary>
+    /// <summary>The columns to omit on a narrow terminal, least useful first.</summary>
     private static readonly string[] OptionalColumns = ["state hash", "applied", "leader", "term", "commit", "version", "revision", "keys", "address", "lag"];
 
     public static Command Create()

@@ -13,7 +13,7 @@ internal static class TopCommand
 
     private static readonly string[] Headings = ["member", "role", "writes/s", "lag", "sync p50", "sync p99", "heap", "keys", "data", "health"];
 
-    /// <summary>The columns that a narrow terminal drops, in this order.</summary>
+    /// <summary>The columns to omit on a narrow terminal, least useful first.</summary>
     private static readonly string[] OptionalColumns = ["sync p50", "data", "keys", "heap", "lag"];
 
     /// <summary>How long to count writes before the first table.</summary>

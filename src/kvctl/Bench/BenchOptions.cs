@@ -21,7 +21,7 @@ internal enum BenchTarget
     /// <summary>etcd's gRPC API.</summary>
     Etcd,
 
-    /// <summary>An HTTP endpoint that does nothing, to find the limit of the load generator and the HTTP server.</summary>
+    /// <summary>A no-op HTTP endpoint. It measures the overhead of the load generator and the HTTP server.</summary>
     Null,
 }
 

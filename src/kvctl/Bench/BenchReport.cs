@@ -25,7 +25,7 @@ internal static class BenchReport
         Tables.Print(io, headings, results.Select(result => Cells(options, result)), optionalColumns);
     }
 
-    /// <summary>The errors by kind, with a line for each run that had any.</summary>
+    /// <summary>One line for each run with errors. The line counts the errors by kind.</summary>
     public static IEnumerable<string> ErrorLines(IEnumerable<BenchResult> results) =>
         from result in results
         where result.Stats.Errors.Count > 0

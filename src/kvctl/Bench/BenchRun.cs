@@ -110,7 +110,7 @@ internal sealed class BenchRun(BenchOptions options, TextWriter progress, Cancel
 
     private (TimeSpan?[] Servers, TimeSpan Generator) SampleCpu() => ([.. options.Pids.Select(CpuTime)], Environment.CpuUsage.TotalTime);
 
-    /// <summary>Prints the rate every second until a <see cref="Stopwatch"/> time, or until the user interrupts the run.</summary>
+    /// <summary>Prints the rate every second. Stops at the given <see cref="Stopwatch"/> timestamp, or when the user interrupts the run.</summary>
     private async Task ShowProgressAsync(long until, BenchStats stats, int clients, string phase)
     {
         while (!cancellationToken.IsCancellationRequested && Stopwatch.GetTimestamp() is var began && began < until)

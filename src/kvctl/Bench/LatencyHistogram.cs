@@ -2,8 +2,7 @@ using System.Numerics;
 
 namespace RaftStore.Kvctl.Bench;
 
-/// <summary>Counts latencies in buckets whose width is at most 1/128 of their value. So every percentile is at most 0.8 % too high, and the histogram takes 37
-/// KiB.</summary>
+/// <summary>Counts latencies in logarithmic buckets. A percentile is at most 1/128 (0.8 %) too high. The histogram takes 37 KiB.</summary>
 /// <remarks>Not thread-safe.</remarks>
 internal sealed class LatencyHistogram
 {

@@ -1,7 +1,7 @@
 namespace RaftStore.Kvctl.Bench;
 
 /// <summary>A read or a write of one key.</summary>
-/// <param name="Value">The value to write; null for a read. It is valid until the source's next request.</param>
+/// <param name="Value">The value to write; null for a read. The buffer is reused for the next request.</param>
 internal readonly record struct BenchRequest(string Key, byte[]? Value);
 
 /// <summary>Chooses the requests of one client. The same seed gives the same requests. Not thread-safe.</summary>
@@ -51,8 +51,8 @@ internal sealed class KeySequence(long first, long end)
 {
     private long _next = first;
 
-    /// <summary> Key numbers that no earlier run used. They start at the Unix time in milliseconds times 100,000, so two runs overlap only if a run writes over
-    /// 100 million keys per second. 18 digits are enough until the year 2286. </summary>
+    /// <summary> Key numbers that no earlier run used. The first number is the Unix time in milliseconds, multiplied by 100,000. Two runs can overlap only
+    /// above 100 million writes per second. 18 digits are enough until the year 2286. </summary>
     public static KeySequence Unused() => new(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() * 100_000, long.MaxValue);
 
     /// <summary>The next number; null if there are no more.</summary>

@@ -24,7 +24,7 @@ internal sealed class ChaosNodes
         ClusterView view = await ClusterView.TakeAsync(session, cancellationToken);
         if (view.Cluster is null)
         {
-            // No node returned the members. Repeat the request to get its error.
+            // No node returned the members. Repeat the request, so that it throws the error.
             await session.Client.ClusterAsync(cancellationToken: cancellationToken);
         }
 

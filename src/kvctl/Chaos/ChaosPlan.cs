@@ -5,10 +5,10 @@ namespace RaftStore.Kvctl.Chaos;
 /// <summary>A set of faults to inject together, grouped by node.</summary>
 internal sealed class ChaosPlan
 {
-    /// <summary>The longest delay of a message that a node accepts (docs/http-api.md).</summary>
+    /// <summary>The maximum message delay that can be injected (docs/http-api.md).</summary>
     public static readonly TimeSpan MaxDelay = TimeSpan.FromSeconds(60);
 
-    /// <summary>The longest delay of a log write that a node accepts (docs/http-api.md).</summary>
+    /// <summary>The maximum log write delay that can be injected (docs/http-api.md).</summary>
     public static readonly TimeSpan MaxLogStall = TimeSpan.FromMinutes(10);
 
     private readonly SortedDictionary<string, (ChaosNode Node, List<string> To, List<string> From)> _drops = new(StringComparer.Ordinal);

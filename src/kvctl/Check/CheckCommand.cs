@@ -147,7 +147,7 @@ internal static class CheckCommand
         return faults;
     }
 
-    /// <summary>Finds the script. For the default script, also searches the source checkout that kvctl was built in.</summary>
+    /// <summary>Finds the script. The default script is also looked up in the checkout where kvctl was built.</summary>
     private static string FindScript(string path)
     {
         if (File.Exists(path))
@@ -166,7 +166,7 @@ internal static class CheckCommand
         throw new UsageException($"--cluster-script '{path}' does not exist; --chaos kill and pause need it");
     }
 
-    /// <summary>Fails before the run, not after it, if the report cannot be written.</summary>
+    /// <summary>Checks that the report can be written, so that a bad path fails before the run starts.</summary>
     private static void RequireWritable(string path)
     {
         try

@@ -12,7 +12,7 @@ namespace RaftStore.Kvctl.Check;
 /// <summary>Runs clients and faults, heals the faults, and checks the recorded history.</summary>
 internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMembers members)
 {
-    /// <summary>Units of the history's clock per second: microseconds.</summary>
+    /// <summary>The history's timestamps are in microseconds.</summary>
     public const long UnitsPerSecond = 1_000_000;
 
     /// <summary>The timeout for deleting the run's keys and revoking its leases.</summary>
@@ -136,7 +136,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         }
         finally
         {
-            // Faults end first, so that the clients also see the cluster recover.
+            // Heal the faults before stopping the clients, so that the history includes the recovery.
             await faultsOver.CancelAsync();
             await injecting;
             durationUs = load.IsFull ? durationUs : NodeConnection.NowUs(_clock);

@@ -32,10 +32,10 @@ internal sealed record CheckSummary
 
     public required StateComparison States { get; init; }
 
-    /// <summary>Whether a watch missed a write, or showed a write that no client made.</summary>
+    /// <summary>Whether the watch missed a write, or reported a write that no client sent.</summary>
     public bool IsWatchWrong { get; init; }
 
-    /// <summary>How many changes the watch showed.</summary>
+    /// <summary>The number of watch events received.</summary>
     public int WatchedChanges { get; init; }
 
     /// <summary>The result of checking leases, sessions and locks.</summary>

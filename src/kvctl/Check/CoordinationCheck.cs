@@ -5,7 +5,7 @@ namespace RaftStore.Kvctl.Check;
 /// <summary>Runs the lease, session and lock clients, and checks their responses against the models.</summary>
 internal sealed class CoordinationCheck
 {
-    /// <summary>The keys of the lease, session and lock clients are in this folder, below the run's prefix.</summary>
+    /// <summary>The key prefix of the lease, session and lock clients, relative to the run's prefix.</summary>
     public const string Folder = "c/";
 
     /// <summary>The number of clients of each kind. With three, a lock has a holder and a queue.</summary>
@@ -27,7 +27,7 @@ internal sealed class CoordinationCheck
         }
     }
 
-    /// <summary>The leases that the clients had when they stopped, including those of sessions and of the lock.</summary>
+    /// <summary>The leases that the clients held when they stopped, including session and lock leases.</summary>
     public IEnumerable<long> OpenLeases => _clients.Select(client => client.OpenLease).Where(lease => lease != 0);
 
     public Task RunAsync(CancellationToken stop) => Task.WhenAll(_clients.Select(client => Task.Run(() => client.RunAsync(stop), CancellationToken.None)));

@@ -35,10 +35,10 @@ internal abstract class CoordinationWorker(CheckLoad load, int seed)
         }
     }
 
-    /// <summary>Acquires one lease, session or lock, and uses it until it has ended.</summary>
+    /// <summary>Acquires one lease, session or lock, and uses it until it expires or is released.</summary>
     protected abstract Task UseOneAsync(CancellationToken stop);
 
-    /// <summary>Records a grant, and returns the list for the requests that follow it.</summary>
+    /// <summary>Records a grant. Returns the list in which the caller records later requests for that grant.</summary>
     protected List<Call> Begin(Call grant, long ttlMs)
     {
         List<Call> calls = [grant];

@@ -21,7 +21,7 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
     private readonly List<string> _problems = [];
     private int _omittedProblems;
 
-    /// <summary>The faults and their times. If a fault succeeded only in part, only that part is listed.</summary>
+    /// <summary>The injected faults and their times. If an injection partly failed, only the successful part is listed.</summary>
     public IReadOnlyList<FaultSpan> Spans => _spans;
 
     /// <summary>The current fault; null if there is none.</summary>
@@ -138,7 +138,7 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
             (string? error, bool didNothing) = await ClusterScript.RunAsync(options.ScriptPath!, verb, victim.Node);
             if (!didNothing)
             {
-                // A failed injection may have taken partial effect, so it is undone too. That undo is not retried.
+                // A failed injection may have taken partial effect, so it is undone too, but without retries.
                 _undo.Push(($"{verb} {victim.Node.Name}", error is not null,
                     async () => (await ClusterScript.RunAsync(options.ScriptPath!, undo, victim.Node)).Error));
             }

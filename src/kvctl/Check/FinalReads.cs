@@ -10,7 +10,7 @@ internal sealed class FinalReads(TextWriter log, IReadOnlyList<NodeConnection> n
     /// <summary>The total timeout for reading the keys and comparing the states.</summary>
     public static readonly TimeSpan MaxTime = TimeSpan.FromSeconds(60);
 
-    /// <summary>The timeout after Ctrl-C. An interrupted command has one minute, in which it must also delete the run's keys.</summary>
+    /// <summary>The timeout after Ctrl-C. An interrupted command must exit within a minute, and still has to delete the run's keys.</summary>
     public static readonly TimeSpan MaxInterruptedTime = TimeSpan.FromSeconds(15);
 
     /// <summary>How many keys to read on each node, at most.</summary>

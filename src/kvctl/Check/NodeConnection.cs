@@ -139,7 +139,7 @@ internal sealed class NodeConnection : IDisposable
         return request;
     }
 
-    /// <summary>Half of the conditional puts are sent as transactions, which must behave like conditional puts.</summary>
+    /// <summary>Half of the conditional puts are sent as equivalent transactions, to test both APIs.</summary>
     private static bool IsTransaction(Operation operation) =>
         operation.Kind == OperationKind.Put && !operation.Condition.IsNone && (operation.Value![^1] - '0') % 2 == 0;
 

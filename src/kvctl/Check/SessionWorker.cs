@@ -31,7 +31,7 @@ internal sealed class SessionWorker(CheckLoad load, int seed, string prefix) : C
         }
     }
 
-    /// <summary>Opens a session. All attempts share one idempotency key, so a lost response leaks no session. Any attempt may have opened the
+    /// <summary>Opens a session. All attempts share one idempotency key, so a lost response does not leak a session. It is unknown which attempt opened the
     /// session.</summary>
     private async Task<Call> OpenAsync(CancellationToken stop)
     {

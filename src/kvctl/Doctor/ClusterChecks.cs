@@ -5,10 +5,10 @@ using static RaftStore.Kvctl.Doctor.Units;
 
 namespace RaftStore.Kvctl.Doctor;
 
-/// <summary>Checks the cluster as a whole. A check yields its problems and then its summary, or nothing if it has no data.</summary>
+/// <summary>Checks the cluster as a whole. Each check yields its problems, followed by a summary. A check without data yields nothing.</summary>
 internal static class ClusterChecks
 {
-    /// <summary>A healthy follower of a busy leader is a few batches behind, which is far fewer entries than this.</summary>
+    /// <summary>The maximum lag, in entries. Even under load, a healthy follower lags by only a few batches.</summary>
     private const long MaxLag = 10_000;
 
     private const string CheckPeerNetwork = "Check the network between the peer addresses (kvctl member list), the peer certificates, and the nodes' logs.";
@@ -19,7 +19,7 @@ internal static class ClusterChecks
         MemberRow[] voters = [.. view.Rows.Where(row => row.Member?.Role == "voter")];
         int responding = voters.Count(row => row.Status is not null);
 
-        // The leader may work although kvctl cannot reach it. Only a working leader reports members as healthy.
+        // The leader may be up even if kvctl cannot reach it. Any healthy member proves that, because only a leader reports health.
         bool hasLeader = view.HasReachableLeader || view.Rows.Any(row => row.Member?.Healthy == true);
         if (!view.HasReachableNode)
         {
@@ -70,7 +70,7 @@ internal static class ClusterChecks
                 "Give all members the same --heartbeat-interval and --election-timeout-min, or they may start needless elections.");
         }
 
-        // The indexes at which at least two members know their hash: those with the most members first, then the newest.
+        // Group the hashes by index, and keep the groups with at least two members. Sort by group size, then by index, both descending.
         var compared = cluster.Nodes.SelectMany(node => node.Hashes.Distinct().Select(hash => (Node: node, hash.Index, hash.Hash)))
             .GroupBy(one => one.Index).Where(at => at.Count() > 1).OrderByDescending(at => (at.Count(), at.Key)).ToArray();
         if (compared.FirstOrDefault(at => at.DistinctBy(one => one.Hash).Count() > 1) is { } differing)
@@ -130,7 +130,7 @@ internal static class ClusterChecks
         }
     }
 
-    /// <summary>Allows two intervals, because a backup takes time and may be interrupted by a leader change.</summary>
+    /// <summary>The newest backup may be two intervals old, because a backup takes time and a leader change may interrupt it.</summary>
     private static Finding BackupAge(NodeFacts[] nodes, DateTime now)
     {
         const string Advice = "Look for the reason in the leader's log. Meanwhile, run kvctl snapshot save.";

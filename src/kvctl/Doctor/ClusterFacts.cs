@@ -4,13 +4,13 @@ using RaftStore.Kvctl.Sessions;
 
 namespace RaftStore.Kvctl.Doctor;
 
-/// <summary>What the checks know about a cluster. Gathering it reads no keys, writes nothing, and needs no quorum.</summary>
+/// <summary>The input of the checks. Collecting this data reads no keys, writes nothing, and needs no quorum.</summary>
 /// <param name="View">All members, including those that do not respond.</param>
 /// <param name="Nodes">The members that responded.</param>
 /// <param name="Now">This machine's time in UTC, after the last response.</param>
 internal sealed record ClusterFacts(ClusterView View, IReadOnlyList<NodeFacts> Nodes, DateTime Now)
 {
-    /// <summary>How often each clock is read. The quickest round trip gives the best estimate.</summary>
+    /// <summary>How many times each clock is read. The quickest round trip gives the best estimate.</summary>
     private const int ClockSamples = 3;
 
     /// <summary>Queries all members in parallel.</summary>
@@ -20,7 +20,7 @@ internal sealed record ClusterFacts(ClusterView View, IReadOnlyList<NodeFacts> N
         ClusterView view = await ClusterView.TakeAsync(session, cancellationToken);
         MemberRow[] reachable = [.. view.Rows.Where(row => row.Status is not null)];
 
-        // An idle member knows the hash at its last entry, and a busy one at the last few multiples of 1,000.
+        // An idle member can report its hash at its last applied index. A busy member keeps hashes only for the last few multiples of 1,000.
         long[] indexes = [.. new[] { reachable.Max(row => row.Status!.AppliedIndex as long?), reachable.Min(row => row.Status!.StateHash?.Index) }
             .OfType<long>().Distinct()];
         NodeFacts[] nodes = await Task.WhenAll(reachable.Select(async row => new NodeFacts(row.Name ?? row.Address!, row.Endpoint!, row.Status!)
@@ -36,7 +36,7 @@ internal sealed record ClusterFacts(ClusterView View, IReadOnlyList<NodeFacts> N
         Task.WhenAll(indexes.Select(async index =>
             (await reader.GetAsync(node, $"/v1/status?at={index}", ApiJson.Default.NodeStatus, cancellationToken)).Body?.StateHash));
 
-    /// <summary>Estimates a node's clock offset as NTP does: the node read its clock at some moment during the round trip.</summary>
+    /// <summary>Estimates a node's clock offset from the round-trip time, as NTP does.</summary>
     private static async Task<ClockOffset?> ReadClockAsync(NodeReader reader, Uri node, CancellationToken cancellationToken)
     {
         ClockOffset? best = null;
@@ -56,17 +56,17 @@ internal sealed record ClusterFacts(ClusterView View, IReadOnlyList<NodeFacts> N
     }
 }
 
-/// <summary>What the checks know about a member that responded.</summary>
+/// <summary>The data collected from one reachable member.</summary>
 internal sealed record NodeFacts(string Name, Uri Endpoint, NodeStatus Status)
 {
-    /// <summary>Its state hashes at a few applied indexes.</summary>
+    /// <summary>The member's state hashes at a few applied indexes.</summary>
     public required IReadOnlyList<NodeStateHash> Hashes { get; init; }
 
-    /// <summary>Null if the member does not report its time.</summary>
+    /// <summary>The member's clock offset; null if the member does not report its time.</summary>
     public required ClockOffset? Clock { get; init; }
 
     public required NodeReply<BackupStatus> Backups { get; init; }
 }
 
-/// <summary>How far a clock is ahead of this machine's. The true offset differs by at most <paramref name="Uncertainty"/>.</summary>
+/// <summary>How far a node's clock is ahead of the local clock. The measurement error is at most <paramref name="Uncertainty"/>.</summary>
 internal sealed record ClockOffset(TimeSpan Ahead, TimeSpan Uncertainty);

@@ -8,8 +8,8 @@ using RaftStore.Kvctl.Terminal;
 namespace RaftStore.Kvctl.Doctor;
 
 /// <summary><c>debug bundle</c>: saves a cluster's diagnostics in one archive, for a bug report.</summary>
-/// <remarks>The bundle must hold no key, value or secret. So it is built from a fixed list of endpoints that serve none, and never from logs, flags, the
-/// environment or accounts. Statuses pass through this build's records, which drop any field that a newer server adds.</remarks>
+/// <remarks>The bundle must not contain keys, values or secrets. It is therefore built from a fixed list of safe endpoints, never from logs, flags, the
+/// environment or accounts. Status responses are parsed and serialized again, which drops any field that a newer server adds.</remarks>
 internal static class DebugCommand
 {
     private const UnixFileMode OwnerOnly = UnixFileMode.UserRead | UnixFileMode.UserWrite;
@@ -77,7 +77,7 @@ internal static class DebugCommand
         static string? Hide(string? text) => string.IsNullOrEmpty(text) ? text : "(redacted)";
     }
 
-    /// <param name="number">Keeps the folders apart: during a replacement, two members have the same name.</param>
+    /// <param name="number">Makes the folder name unique. During a replacement, two members have the same name.</param>
     private static async Task<Part[]> ReadNodeAsync(NodeReader reader, NodeFacts node, int number, CancellationToken cancellationToken)
     {
         string folder = $"members/{number}-{string.Concat(node.Name.Where(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_').Take(63))}";

@@ -5,7 +5,7 @@ namespace RaftStore.Kvctl.Doctor;
 /// <summary>The findings of all checks, and their two output formats.</summary>
 internal sealed class Diagnosis(ClusterFacts cluster)
 {
-    /// <summary>The width of the severity and the check's name in text.</summary>
+    /// <summary>The width of the label (severity and check name) in the text output.</summary>
     private const int LabelWidth = 23;
 
     private static readonly (string Name, Func<ClusterFacts, IEnumerable<Finding>> Run)[] Checks =
@@ -48,7 +48,7 @@ internal sealed class Diagnosis(ClusterFacts cluster)
         json.WriteEndArray();
     }) + "\n";
 
-    /// <summary>The findings for people, with control characters escaped.</summary>
+    /// <summary>The findings as text, with control characters escaped.</summary>
     /// <param name="width">The longest line, in characters.</param>
     public string ToText(int width)
     {
@@ -67,7 +67,7 @@ internal sealed class Diagnosis(ClusterFacts cluster)
 
     private static string NameOf(Severity severity) => severity.ToString().ToLowerInvariant();
 
-    /// <summary>A check's problems, the worst first; its summary if there are none. A check without any finding had no data.</summary>
+    /// <summary>Returns a check's problems, worst first, or its summary if the check passed. A check without findings is reported as skipped.</summary>
     private static IEnumerable<Finding> Shown(Finding[] findings) => findings.Length == 0
         ? [Finding.Skipped("No member reported the data for this check.", "Start or upgrade the members, and run this again.")]
         : findings.Where(finding => finding.Severity != Severity.Ok).OrderByDescending(finding => finding.Severity).DefaultIfEmpty(findings[^1]);

@@ -12,7 +12,7 @@ internal enum Severity
     /// <summary>The cluster works, but is at risk.</summary>
     Warning,
 
-    /// <summary>Something is broken now.</summary>
+    /// <summary>Something is already failing.</summary>
     Error,
 }
 

@@ -3,25 +3,25 @@ using static RaftStore.Kvctl.Doctor.Units;
 
 namespace RaftStore.Kvctl.Doctor;
 
-/// <summary>Checks each member's machine and resources. A check yields its problems and then its summary, or nothing if it has no data.</summary>
+/// <summary>Checks each member's machine and resources. Each check yields its problems, followed by a summary. A check without data yields nothing.</summary>
 internal static class NodeChecks
 {
     /// <summary>An SSD syncs within a few milliseconds, and a cloud volume within about ten.</summary>
     private const long SlowSyncUs = 25_000;
 
-    /// <summary>The default of <c>--election-timeout-min</c>, for builds that do not report theirs.</summary>
+    /// <summary>The default of <c>--election-timeout-min</c>, assumed for older builds that do not report the setting.</summary>
     private const int DefaultElectionTimeoutMs = 1000;
 
-    /// <summary>The share of a limit at which a warning leaves time to react.</summary>
+    /// <summary>Warn at this fraction of a limit, so that the operator has time to react.</summary>
     private const double HighUse = 0.8;
 
-    /// <summary>A full store and a busy node use most of the memory budget by design, so the warning comes later.</summary>
+    /// <summary>The threshold for memory is higher, because a busy node with a full store is expected to use most of its budget.</summary>
     private const double HighMemoryUse = 0.95;
 
     /// <summary>NTP keeps clocks within milliseconds, so a clock that is off by this much is not synchronized.</summary>
     private static readonly TimeSpan MaxClockOffset = TimeSpan.FromSeconds(1);
 
-    /// <summary>The node's log starts to warn at the same time.</summary>
+    /// <summary>Warn this long before a certificate expires. The server logs its own warning at the same threshold.</summary>
     private static readonly TimeSpan RenewalPeriod = TimeSpan.FromDays(30);
 
     public static IEnumerable<Finding> Sync(ClusterFacts cluster)
@@ -78,7 +78,7 @@ internal static class NodeChecks
             yield return finding;
         }
 
-        // All members hold the same keys, so one finding is enough. History does not count, because puts displace it.
+        // All members hold the same keys, so one finding is enough. History is not counted, because it is compacted when puts need the space.
         if (cluster.Nodes.Select(node => node.Status.Quota).Where(quota => quota is { LimitBytes: > 0 })
             .MaxBy(quota => (quota!.ReadOnly, quota.Alarm, Share(quota))) is not { } fullest)
         {

@@ -9,7 +9,7 @@ namespace RaftStore.Kvctl.Doctor;
 internal readonly record struct NodeReply<T>(T? Body, int Status)
     where T : class
 {
-    /// <summary>Why there is no body, in a few words. The text never quotes the node.</summary>
+    /// <summary>A short reason for the failure. It never includes text from the node's response.</summary>
     public string Failure => Status switch
     {
         0 => "no valid response",
@@ -22,7 +22,7 @@ internal readonly record struct NodeReply<T>(T? Body, int Status)
 /// <summary>Sends GET requests to single nodes, without retries. A failure is a result, not an exception. Thread-safe.</summary>
 internal sealed class NodeReader(Session session) : IDisposable
 {
-    /// <summary>The longest response. The metrics are the longest, with far less than 1 MiB.</summary>
+    /// <summary>The size limit of a response. The largest response, the metrics, is far below 1 MiB.</summary>
     private const int MaxResponseBytes = 16 << 20;
 
     private readonly HttpClient _http = new(new SocketsHttpHandler { AllowAutoRedirect = false, UseProxy = false, SslOptions = session.Tls ?? new() })
@@ -34,7 +34,7 @@ internal sealed class NodeReader(Session session) : IDisposable
 
     public void Dispose() => _http.Dispose();
 
-    /// <summary>Gets a body as it is.</summary>
+    /// <summary>Gets the raw response body.</summary>
     public async Task<NodeReply<byte[]>> GetAsync(Uri node, string target, CancellationToken cancellationToken)
     {
         try

@@ -8,7 +8,7 @@ internal static class Units
 {
     public static string Size(long bytes) => TopCommand.Size(bytes).Trim();
 
-    /// <summary>The length of a time span in one unit, such as <c>2.5 ms</c> or <c>3 days</c>. The sign is dropped.</summary>
+    /// <summary>Formats a time span in a single unit, such as <c>2.5 ms</c> or <c>3 days</c>. The sign is dropped.</summary>
     public static string Time(TimeSpan span) => span.Duration() switch
     {
         { TotalSeconds: < 1 } length => string.Create(CultureInfo.InvariantCulture, $"{length.TotalMilliseconds:0.#} ms"),

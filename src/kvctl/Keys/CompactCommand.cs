@@ -28,7 +28,7 @@ internal static class CompactCommand
             }
             catch (RaftStoreException e) when (e.Status == 410)
             {
-                // That history is already compacted, perhaps because the same command ran before.
+                // The revision is already compacted, perhaps by an earlier run of this command.
                 session.Print(session.IsJson ? Json.Write(json => json.WriteBoolean("alreadyCompacted", true)) + "\n"
                     : string.Create(CultureInfo.InvariantCulture, $"the history before revision {target} was dropped already\n"));
                 return ExitCode.Ok;

@@ -105,7 +105,7 @@ internal static class HistoryCommand
         return count > 0 ? ExitCode.Ok : ExitCode.NotFound;
     }
 
-    /// <summary>Walks back through a key's versions by reading at the revision before each write. Stops at a missing key or a compacted revision.</summary>
+    /// <summary>Lists a key's versions, newest first, by reading at earlier revisions. Stops at a missing key or a compacted revision.</summary>
     private static async IAsyncEnumerable<Step> WalkAsync(Session session, ReadOnlyMemory<byte> key,
         [EnumeratorCancellation] CancellationToken cancellationToken)
     {

@@ -70,7 +70,7 @@ internal static class ClusterCommand
     private static async Task<int> RunAsync(
         ParseResult parsed, KvctlRunner kvctl, Func<ClusterManager, ParseResult, Task> run, CancellationToken cancellationToken)
     {
-        // System.CommandLine waits for an interrupted action only if the action has already returned its task, so yield first.
+        // Yield first. After Ctrl-C, System.CommandLine waits only for an action that has already returned its task.
         await Task.Yield();
         int signalCode = InterruptedCode;
         using var terminated = PosixSignalRegistration.Create(PosixSignal.SIGTERM, _ => signalCode = TerminatedCode);

@@ -42,7 +42,7 @@ internal sealed partial class ClusterDirectory(string root)
 
     public string Endpoints => string.Join(',', Nodes.Select(ClientUrl));
 
-    /// <summary>True if the directory holds only the remains of a failed first start: no node runs, and no node has data to lose.</summary>
+    /// <summary>True if the first start failed and left only unused files: no node is running, and no node has data.</summary>
     public bool IsLeftover => !IsBootstrapped && Nodes.All(node => Find(node) is null)
         && !Enumerable.Range(1, Size).Select(node => Path.Combine(Data(node), "identity.json"))
             .Any(identity => File.Exists(identity) && FormedState().IsMatch(File.ReadAllText(identity)));

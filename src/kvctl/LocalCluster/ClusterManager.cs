@@ -98,7 +98,7 @@ internal sealed class ClusterManager
             """);
     }
 
-    /// <summary>Makes sure that no node keeps running unnoticed after an <c>up</c> that failed or was interrupted.</summary>
+    /// <summary>Cleans up after a failed or interrupted <c>up</c>: stops the started nodes, or reports that they are still running.</summary>
     public async Task AbortUpAsync(bool isInterrupted)
     {
         if (_started is not { Count: > 0 })
@@ -263,7 +263,7 @@ internal sealed class ClusterManager
         await CreateJoinTokenAsync(node);
         string oldData = _cluster.Data(node) + ".replaced";
 
-        // Skip this step if an earlier attempt to replace the node has already completed it.
+        // An earlier attempt to replace the node may have completed this step already.
         if (!File.Exists(_cluster.RunFile(node, "joins")) || !Directory.Exists(oldData))
         {
             // The old node is killed only after the cluster has accepted the replacement. It may still respond now, so --force is needed.
@@ -348,7 +348,7 @@ internal sealed class ClusterManager
                 """);
         }
 
-        // If a node was removed with kvctl member remove, the only local record of that is a line in the node's log.
+        // Detect nodes that were removed with 'kvctl member remove'. The only local evidence is a line in the node's log.
         foreach (int node in _cluster.Nodes.Where(node =>
             _cluster.Find(node) is null && _cluster.Tail(node, 5).Contains("was removed from its cluster", StringComparison.Ordinal)))
         {
@@ -420,7 +420,7 @@ internal sealed class ClusterManager
         }
     }
 
-    /// <summary>Fails if no node runs. Another cluster may then be using the ports, and the request must not go to that cluster.</summary>
+    /// <summary>Fails if no node is running. Otherwise a request could reach another cluster that now uses the same ports.</summary>
     private void RequireRunning()
     {
         if (_cluster.Nodes.All(node => _cluster.Find(node) is null))
@@ -429,7 +429,7 @@ internal sealed class ClusterManager
         }
     }
 
-    /// <summary>Returns the command that runs the server. The second candidate path is where the scripts build the server.</summary>
+    /// <summary>Returns the command that runs the server. The second candidate is the output path of the build scripts.</summary>
     private string[] FindServer()
     {
         string name = OperatingSystem.IsWindows() ? "raftstore.exe" : "raftstore";
@@ -638,7 +638,7 @@ internal sealed class ClusterManager
             && member.TryGetProperty("healthy", out JsonElement healthy) && healthy.ValueKind == JsonValueKind.True);
     }
 
-    /// <summary>Runs another kvctl command as the last step. Its exit code becomes this command's exit code.</summary>
+    /// <summary>Runs another kvctl command as the last step, and propagates its exit code.</summary>
     private async Task ForwardAsync(params string[] args)
     {
         if (await KvctlAsync(args) is not ExitCode.Ok and var code)

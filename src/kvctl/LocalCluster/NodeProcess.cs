@@ -2,7 +2,7 @@ using System.Diagnostics;
 
 namespace RaftStore.Kvctl.LocalCluster;
 
-/// <summary>A server process that outlives kvctl and its terminal. Its pid file also holds its start time, so a reused pid is never signalled.</summary>
+/// <summary>A server process that outlives kvctl and its terminal. The pid file includes the start time, so that a reused pid is never signalled.</summary>
 internal sealed partial record NodeProcess(int Id, bool IsPaused)
 {
     /// <summary>Redirects output to the log, <c>$0</c>, and detaches from the terminal. macOS has no <c>setsid</c>, so the script only ignores signals
@@ -48,7 +48,7 @@ internal sealed partial record NodeProcess(int Id, bool IsPaused)
         return true;
     }
 
-    /// <summary>Sends SIGKILL. On Windows, it kills the shell and the server inside it.</summary>
+    /// <summary>Sends SIGKILL. On Windows, kills both the server and its parent shell.</summary>
     public void Kill()
     {
         try
@@ -86,7 +86,7 @@ internal sealed partial record NodeProcess(int Id, bool IsPaused)
     }
 
     /// <summary>Returns the state letter of a process, as in ps(1), and its start time as opaque text; null if there is no such process.</summary>
-    /// <remarks>On Unix, <see cref="Process"/> cannot detect a paused or zombie process, and its start time changes when the system clock is set.</remarks>
+    /// <remarks>On Unix, <see cref="Process"/> cannot detect a paused or zombie process, and its StartTime changes when the clock is set.</remarks>
     private static (char State, string StartTime)? Inspect(int id)
     {
         try

@@ -8,13 +8,13 @@ internal static class ChildProcess
     /// <summary>If a signal kills a process, the exit code is this number plus the signal number.</summary>
     private const int SignalExitCodeBase = 128;
 
-    /// <summary>The time between Ctrl-C, which the terminal also sends to the child, and SIGTERM.</summary>
+    /// <summary>The delay between Ctrl-C and SIGTERM. The terminal sends Ctrl-C to the child too.</summary>
     private static readonly TimeSpan InterruptGracePeriod = TimeSpan.FromSeconds(20);
 
     /// <summary>The time between SIGTERM and SIGKILL.</summary>
     private static readonly TimeSpan TerminateGracePeriod = TimeSpan.FromSeconds(5);
 
-    /// <summary>How often descendants are recorded. After Ctrl-C it would be too late, because a child shell exits at once.</summary>
+    /// <summary>How often descendants are recorded. Scanning only after Ctrl-C would miss them, because a child shell exits at once.</summary>
     private static readonly TimeSpan ScanPeriod = TimeSpan.FromMilliseconds(500);
 
     private static readonly TimeSpan PollPeriod = TimeSpan.FromMilliseconds(50);

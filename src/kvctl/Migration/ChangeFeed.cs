@@ -9,7 +9,7 @@ namespace RaftStore.Kvctl.Migration;
 /// <param name="after">The watch starts after this revision.</param>
 internal sealed class ChangeFeed(EtcdClient source, KeySpan range, long after)
 {
-    /// <summary>The maximum number of watch responses that wait to be merged. They are merged after every copied batch.</summary>
+    /// <summary>The maximum number of queued watch responses. The queue is merged after every copied batch.</summary>
     private const int MaxResponses = 64;
 
     private readonly Channel<List<Event>> _responses = Channel.CreateBounded<List<Event>>(MaxResponses);

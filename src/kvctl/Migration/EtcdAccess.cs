@@ -15,7 +15,7 @@ internal sealed record EtcdAccess(SslClientAuthenticationOptions? Tls, string? U
     /// <summary>The token to send if there is no <see cref="User"/>; null for none.</summary>
     public string? Token { get; init; }
 
-    /// <summary>The credentials that <c>kvctl</c> itself was given.</summary>
+    /// <summary>The credentials from <c>kvctl</c>'s own options.</summary>
     public static EtcdAccess Of(Session session) => session.Authorization is { Scheme: "Basic", Parameter: { } user }
         ? new EtcdAccess(session.Tls, Encoding.UTF8.GetString(Convert.FromBase64String(user)))
         : new EtcdAccess(session.Tls, User: null) { Token = session.Authorization?.Parameter };

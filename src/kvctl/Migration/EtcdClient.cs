@@ -9,7 +9,7 @@ namespace RaftStore.Kvctl.Migration;
 /// <param name="timeout">How long one attempt may take.</param>
 internal sealed class EtcdClient(IReadOnlyList<Uri> endpoints, EtcdAccess access, TimeSpan timeout) : IDisposable
 {
-    /// <summary>How often each endpoint is tried before a call fails.</summary>
+    /// <summary>How many times each endpoint is tried before a call fails.</summary>
     private const int MaxRounds = 4;
 
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(300);

@@ -18,10 +18,10 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
 
     private const long ProgressPeriodMs = 2000;
 
-    /// <summary>How many times differing keys are compared again, because a change may still be in flight.</summary>
+    /// <summary>How many times to recheck keys that differ. A difference may be a change that is still in flight.</summary>
     private const int MaxComparisons = 10;
 
-    /// <summary>The maximum number of differences that are compared again.</summary>
+    /// <summary>The maximum number of differing keys to recheck.</summary>
     private const int MaxDifferences = 1000;
 
     private static readonly TimeSpan MergePeriod = TimeSpan.FromMilliseconds(50);
@@ -38,7 +38,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
     public long Copied => Volatile.Read(ref _copied);
 
     /// <summary>Copies every key.</summary>
-    /// <param name="sourceRevision">The old store's revision. The copies get revisions far above it.</param>
+    /// <param name="sourceRevision">The source store's revision. The copied keys get much higher revisions.</param>
     public async Task CopyAsync(ChangeFeed feed, long sourceRevision, bool deletesOthers, CancellationToken cancellationToken)
     {
         List<KeyValue> keys = await ListAsync(source, cancellationToken);
@@ -60,7 +60,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
         await copying;
     }
 
-    /// <summary>Whether the old store is still being changed.</summary>
+    /// <summary>Whether clients still write to the source store.</summary>
     public static async Task<bool> IsWrittenToAsync(ChangeFeed feed, CancellationToken cancellationToken)
     {
         feed.Merge();
@@ -174,7 +174,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
         return keys;
     }
 
-    /// <summary>Deletes the keys that only the new store has. Without <c>--delete</c>, throws if there are such keys.</summary>
+    /// <summary>Deletes the keys that exist only in the target store. Without <c>--delete</c>, such keys are an error.</summary>
     private async Task DeleteOthersAsync(List<KeyValue> keys, bool deletesOthers, CancellationToken cancellationToken)
     {
         HashSet<ReadOnlyMemory<byte>> known = new(keys.Select(key => key.Key), KeyComparer.Instance);
@@ -199,7 +199,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
         return [.. response.Responses!.SelectMany(response => response.ResponseRange!.Kvs ?? [])];
     }
 
-    /// <summary>Applies changes to distinct keys in the new store, in transactions of limited size.</summary>
+    /// <summary>Applies changes to the target store, in transactions of limited size. Each key must occur only once.</summary>
     private async Task WriteAsync(List<Event> changes, CancellationToken cancellationToken)
     {
         List<RequestOp> batch = [];

@@ -4,8 +4,8 @@ using RaftStore.Etcd;
 
 namespace RaftStore.Kvctl.Migration;
 
-/// <summary>Copies leases with their ids, so that clients can keep renewing them in the new store. Until the clients move, this class renews each copy as long
-/// as its original exists.</summary>
+/// <summary>Copies leases with their ids, so that clients can keep renewing them in the new store. Until the cutover, this class renews each copy while the
+/// original lease exists.</summary>
 /// <param name="source">The store with the original leases.</param>
 /// <param name="target">The store that gets the copies.</param>
 /// <param name="copiesUnused">Whether to copy leases without keys too.</param>

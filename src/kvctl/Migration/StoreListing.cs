@@ -6,7 +6,7 @@ namespace RaftStore.Kvctl.Migration;
 /// <summary>Lists and compares the keys of stores.</summary>
 internal static class StoreListing
 {
-    /// <summary>The target size of a page's values, in bytes. The size of each page determines the key limit of the next page.</summary>
+    /// <summary>The target size of a page's values, in bytes. Each page's key limit is computed from the size of the previous page.</summary>
     public const int PageBytes = 1 << 20;
 
     private const int MinPageKeys = 4;

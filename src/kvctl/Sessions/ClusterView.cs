@@ -6,7 +6,7 @@ namespace RaftStore.Kvctl.Sessions;
 /// <summary>The status of one cluster, gathered from every endpoint and every member.</summary>
 internal sealed class ClusterView
 {
-    /// <summary>A short timeout per node: a quick table with a missing row is better than a slow, complete one.</summary>
+    /// <summary>The timeout per node. It is short, so that one hanging node does not delay the whole table.</summary>
     private static readonly TimeSpan NodeTimeout = TimeSpan.FromSeconds(2);
 
     private ClusterView(string? clusterId, ClusterStatus? cluster, IReadOnlyList<MemberRow> rows, IReadOnlyList<ForeignNode> foreignNodes)
@@ -23,7 +23,7 @@ internal sealed class ClusterView
     /// <summary>The members, from the leader if possible; null if no node returned them.</summary>
     public ClusterStatus? Cluster { get; }
 
-    /// <summary>The members by name, then the endpoints that belong to no member.</summary>
+    /// <summary>The members, sorted by name, followed by the endpoints that belong to no member.</summary>
     public IReadOnlyList<MemberRow> Rows { get; }
 
     /// <summary>The endpoints at which a node of another cluster responds.</summary>
@@ -41,7 +41,7 @@ internal sealed class ClusterView
 
     public long CommitIndex => Rows.Max(row => row.Status?.CommitIndex) ?? 0;
 
-    /// <summary>The cluster and its leader, in a line.</summary>
+    /// <summary>A one-line summary of the cluster and its leader.</summary>
     public string Headline
     {
         get
@@ -61,7 +61,7 @@ internal sealed class ClusterView
             && other.Status.StateHash.Hash is { } hash && hash != one.Status.StateHash.Hash
         select ((MemberRow, MemberRow)?)(one, other)).FirstOrDefault();
 
-    /// <summary>The state of an unfinished rolling upgrade and the next step, in whole sentences; null if there is none.</summary>
+    /// <summary>Describes an unfinished rolling upgrade and its next step; null if no upgrade is in progress.</summary>
     public (string State, string Advice)? PendingUpgrade
     {
         get
@@ -91,7 +91,7 @@ internal sealed class ClusterView
             : $"no node responded ({asked}). Is the cluster up, and are these its addresses (--endpoints)?";
     }
 
-    /// <summary>Describes which endpoints belong to which other clusters.</summary>
+    /// <summary>Lists the endpoints that belong to other clusters, with their cluster ids.</summary>
     public static string Describe(IReadOnlyList<ForeignNode> foreignNodes) =>
         string.Join("; ", foreignNodes.GroupBy(node => node.ClusterId, node => node.Address)
             .Select(cluster => $"{string.Join(", ", cluster)} {(cluster.Count() == 1 ? "belongs" : "belong")} to another cluster, {cluster.Key}"));
@@ -229,10 +229,10 @@ internal sealed record ForeignNode(string Address, string ClusterId);
 /// <param name="Failure">Why the member did not respond; null if it responded or was not queried.</param>
 internal sealed record MemberRow(string? Name, Uri? Endpoint, NodeStatus? Status, ClusterMember? Member, bool IsFromLeader, RaftStoreException? Failure)
 {
-    /// <summary>The member's program version. For a member that is down, this is the last version that the others saw.</summary>
+    /// <summary>The member's program version. For a member that is down, this is the last version known to its peers.</summary>
     public string? Version => Status?.Version ?? Member?.Version;
 
-    /// <summary>The newest rules version that the member supports; null while it is down or loading. Builds that report none support only version 1.</summary>
+    /// <summary>The newest rules version that the member supports; null if it is down or loading. Older builds omit the field, which means 1.</summary>
     public int? MaxRulesVersion => Status is { Role: not null, Revision: > 0 } ? Status.MaxRulesVersion ?? 1 : null;
 
     /// <summary>The client address, without the scheme.</summary>

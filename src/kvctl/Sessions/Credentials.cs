@@ -33,7 +33,7 @@ internal sealed class Credentials
     public string? User(ParseResult parsed) => parsed.GetValue(_user);
 
     /// <summary>The <c>Authorization</c> header; null to send none.</summary>
-    /// <param name="hasCertificate">Whether there is a client certificate. It takes precedence over a saved login.</param>
+    /// <param name="hasCertificate">Whether there is a client certificate. A certificate takes precedence over a saved login.</param>
     public AuthenticationHeaderValue? Read(ParseResult parsed, CommandIo io, IReadOnlyList<Uri> endpoints, bool hasCertificate)
     {
         if (User(parsed) is { } user)

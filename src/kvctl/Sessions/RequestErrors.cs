@@ -3,7 +3,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Sessions;
 
-/// <summary>Reports a failed request: whether it changed anything, why it failed, what to do. Chooses the exit code.</summary>
+/// <summary>Prints a failed request's outcome, its cause and a hint, and chooses the exit code.</summary>
 internal static class RequestErrors
 {
     /// <summary>Server errors mention HTTP API parameters. This table translates those parameters to kvctl's options.</summary>
@@ -79,7 +79,7 @@ internal static class RequestErrors
         _ => "read the key",
     };
 
-    /// <summary>The server's error message, which also says what to do. Without such a message, returns the client-side error.</summary>
+    /// <summary>Returns the server's error message if there is one, otherwise the client-side error.</summary>
     private static string ReasonOf(RaftStoreException failure)
     {
         if (failure is not { Status: >= 300, Detail: { Length: > 0 } detail })

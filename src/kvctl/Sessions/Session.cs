@@ -62,7 +62,7 @@ internal sealed class Session : IDisposable
 
     public IReadOnlyList<Uri> Endpoints { get; }
 
-    /// <summary>Whether the user specified the endpoints. If false, they are the defaults, some of which are usually unused.</summary>
+    /// <summary>Whether the user specified the endpoints. If false, the default endpoints are used, and some of those usually have no node.</summary>
     public bool HasExplicitEndpoints { get; }
 
     /// <summary>Whether the endpoints come from a saved context.</summary>

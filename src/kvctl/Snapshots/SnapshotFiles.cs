@@ -41,10 +41,10 @@ internal static class SnapshotFiles
     }
 
     /// <summary>Writes the data directory of a new cluster, and prints how to start it.</summary>
-    /// <param name="from">The cluster that the store comes from.</param>
-    /// <param name="last">That cluster's last known entry.</param>
-    /// <param name="lastRevision">That cluster's last known revision, which may be later than the store's.</param>
-    /// <param name="store">The state. Do not use it afterwards.</param>
+    /// <param name="from">The id of the source cluster.</param>
+    /// <param name="last">The source cluster's last known entry.</param>
+    /// <param name="lastRevision">The source cluster's last known revision. It may be higher than the restored store's revision.</param>
+    /// <param name="store">The restored state. The caller must not use it afterwards.</param>
     public static int CreateCluster(Session session, RestoreTarget target, ClusterId from, EntryId last, long lastRevision, KvStore store)
     {
         KvView restored = store.Current;

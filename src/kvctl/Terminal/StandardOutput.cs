@@ -86,6 +86,6 @@ internal sealed class OutputException(int error) : Exception($"cannot write the 
 {
     private const int BrokenPipe = 32;
 
-    /// <summary>True if the reader has closed the pipe. That is not a failure.</summary>
+    /// <summary>True if the reader has closed the pipe, which is not an error.</summary>
     public bool IsBrokenPipe => error == BrokenPipe;
 }

@@ -10,7 +10,7 @@ internal static class Tables
     private const string Gap = "   ";
 
     /// <param name="rows">A cell for each heading. Cells are data: control characters are escaped, and brackets are not markup.</param>
-    /// <param name="optional">The headings of the columns that a narrow terminal drops, the least useful first.</param>
+    /// <param name="optional">The headings of the columns to omit on a narrow terminal, least useful first.</param>
     public static void Print(CommandIo io, IReadOnlyList<string> headings, IEnumerable<string[]> rows, params ReadOnlySpan<string> optional)
     {
         string[][] cells = [[.. headings], .. rows.Select(row => row.Select(cell => Escape.Line(cell)).ToArray())];

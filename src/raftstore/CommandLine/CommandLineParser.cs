@@ -4,7 +4,7 @@ using RaftStore.Cluster.Settings;
 
 namespace RaftStore.Daemon.CommandLine;
 
-/// <summary>Parses the command line into name-value pairs. <see cref="SettingsLoader"/> interprets them.</summary>
+/// <summary>Parses the command line into name-value pairs. <see cref="SettingsLoader"/> interprets the values.</summary>
 internal sealed class CommandLineParser
 {
     /// <summary>Maps etcd's flags to the corresponding flags of this program.</summary>

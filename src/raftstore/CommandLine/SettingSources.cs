@@ -75,7 +75,7 @@ internal static partial class SettingSources
     }
 
     /// <summary>Adds the settings in the environment.</summary>
-    /// <exception cref="SettingsException">A variable with our prefix is not a known setting.</exception>
+    /// <exception cref="SettingsException">A variable with the RAFTSTORE_ prefix is not a known setting.</exception>
     private static void AddEnvironment(IDictionary environment, FlagSet flags)
     {
         foreach (DictionaryEntry entry in environment)

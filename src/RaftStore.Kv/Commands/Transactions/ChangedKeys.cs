@@ -2,8 +2,8 @@ using System.Runtime.InteropServices;
 
 namespace RaftStore.Kv.Commands.Transactions;
 
-/// <summary>The keys that a transaction changes. A plain transaction must not put a key twice, or both put and delete it. Deletes may overlap each other. The
-/// two branches may change the same key, because only one branch is executed.</summary>
+/// <summary>The keys that a transaction changes. Under the HTTP API and before rules version 4, a transaction must not put a key twice, or both put and delete
+/// it. Deletes may overlap each other. The two branches may change the same key, because only one branch is executed.</summary>
 internal sealed class ChangedKeys(int expectedPuts)
 {
     private readonly List<(ReadOnlyMemory<byte> Key, Branch Branch)> _puts = new(expectedPuts);
@@ -98,7 +98,7 @@ internal sealed class ChangedKeys(int expectedPuts)
         return null;
     }
 
-    /// <summary>For binary search: sorts after all keys below the range's start, and before all other keys.</summary>
+    /// <summary>A binary search target that finds the first key at or after the range's start.</summary>
     private readonly struct RangeStart(KeyRange range) : IComparable<(ReadOnlyMemory<byte> Key, Branch Branch)>
     {
         public int CompareTo((ReadOnlyMemory<byte> Key, Branch Branch) other) => range.Start.Span.SequenceCompareTo(other.Key.Span) > 0 ? 1 : -1;
@@ -113,7 +113,7 @@ internal sealed class ChangedKeys(int expectedPuts)
 
         private int Depth { get; } = (parent?.Depth ?? 0) + 1;
 
-        /// <summary>True if this branch and the other branch can never both be executed.</summary>
+        /// <summary>True if the two branches are mutually exclusive.</summary>
         internal bool Excludes(Branch other)
         {
             for (Branch own = this; own != other; (own, other) = own.Depth > other.Depth ? (own.Parent!, other) : (own, other.Parent!))

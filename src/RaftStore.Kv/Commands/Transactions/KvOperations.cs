@@ -29,7 +29,7 @@ public sealed class KvOperations
     /// <summary>Adds a range delete.</summary>
     public void Delete(DeleteRangeCommand delete) => Change(delete);
 
-    /// <summary>Adds a read. A range of one key is <see cref="KeyRange.Only"/>.</summary>
+    /// <summary>Adds a read. To read a single key, use <see cref="KeyRange.Only"/>.</summary>
     public void Read(RangeQuery query)
     {
         if (query.Range.Start.Length <= HardLimits.MaxKeyBytes && (query.Range.End?.Length ?? 0) <= HardLimits.MaxKeyBytes + 1)

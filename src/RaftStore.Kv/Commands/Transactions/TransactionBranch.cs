@@ -18,7 +18,7 @@ internal sealed class TransactionBranch(TransactionPlan plan)
     /// <summary>The size of <see cref="Seen"/> in a result, in bytes.</summary>
     internal long SeenBytes { get; private set; }
 
-    /// <summary>The commands to execute. A nested transaction comes with its chosen branch.</summary>
+    /// <summary>The commands to execute. Each nested transaction is paired with its chosen branch.</summary>
     internal (ReadOnlyMemory<byte> Command, TransactionBranch? Nested)[] Operations { get; private set; } = [];
 
     /// <summary>The index leaf of each put's key, by operation number. Set by <see cref="Prefetch"/>; null for a short branch.</summary>

@@ -37,7 +37,7 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
 
     KvResult ICommand<TransactionCommand>.Apply(AppliedEntry entry)
     {
-        // No node proposes a non-plain transaction before rules version 4. Such an entry is still well-formed, so refuse it instead of stopping.
+        // Older rules forbid large transactions and duplicate keys. Such an entry is still well-formed, so reject it instead of stopping the node.
         if (entry.State.Rules < RulesVersion.V4 && _plan.CheckPlain() is not null)
         {
             return entry.Unchanged(KvStatus.RangeTooLarge);
@@ -50,7 +50,7 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
     /// <summary>Decodes a transaction in a temporary buffer. The result must not refer to that buffer.</summary>
     private static T Inspect<T>(ReadOnlySpan<byte> bytes, Func<string?, TransactionPlan, T> inspect)
     {
-        // Long buffers are not rented, because the shared pool would keep one for each thread and core.
+        // Large buffers are not rented, because the shared pool would retain a buffer per thread and per core.
         byte[]? borrowed = bytes.Length <= MaxBorrowedBytes ? ArrayPool<byte>.Shared.Rent(bytes.Length) : null;
         Memory<byte> copy = (borrowed ?? new byte[bytes.Length]).AsMemory(0, bytes.Length);
         bytes.CopyTo(copy.Span);

@@ -6,8 +6,8 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands.Transactions;
 
-/// <summary>Chooses a transaction's branch, and adds up what it would write, delete and return. Everything is checked against the limits before anything
-/// changes.</summary>
+/// <summary>Chooses a transaction's branch, and computes how much the branch would write, delete and return. Everything is checked against the limits before
+/// anything changes.</summary>
 /// <param name="store">The keys.</param>
 /// <param name="asOf">The state before the transaction.</param>
 /// <param name="limits">The active limits.</param>
@@ -18,18 +18,18 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     /// <summary>An entry may write this many bytes, or 1/16 of the quota if that is more. Replaced versions stay in memory until the entry ends.</summary>
     private const long MaxPutBytes = 32 << 20;
 
-    /// <summary>Maximum bytes that a deferred read takes in a result, in addition to its size in the command.</summary>
+    /// <summary>The maximum overhead of a deferred read in a result, in bytes, on top of the encoded query.</summary>
     private const int DeferredBytes = 64;
 
     private static readonly Comparer<byte[]> KeyOrder = Comparer<byte[]>.Create((left, right) => left.AsSpan().SequenceCompareTo(right));
 
-    /// <summary>Before rules version 3, the result holds all items, so their size must be known in advance.</summary>
+    /// <summary>True before rules version 3, when the result holds all items inline and must be measured in advance.</summary>
     private readonly bool _measuresRanges = state is { Rules: < RulesVersion.V3 };
 
-    /// <summary>The keys to put so far, each with the size of its item in a result. Filled only if ranges are limited.</summary>
+    /// <summary>The keys of the puts seen so far, each with its item's size in a result. Filled only if range sizes are limited.</summary>
     private readonly List<(byte[] Key, long ResultBytes)> _puts = [];
 
-    /// <summary>The keys to delete so far.</summary>
+    /// <summary>The ranges of the deletes seen so far.</summary>
     private readonly List<KeyRange> _deletes = [];
 
     /// <summary>The target lease of each put that moves its key to another lease.</summary>
@@ -47,7 +47,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     /// <summary>After <see cref="Check"/>: why the transaction must be refused, or <see cref="KvStatus.Done"/>.</summary>
     internal KvStatus Status { get; private set; }
 
-    /// <summary>After <see cref="Check"/>: the budget for range items that the result may hold inline.</summary>
+    /// <summary>After <see cref="Check"/>: the budget for returning range items inline in the result.</summary>
     internal InlineBudget Inline => _measuresRanges
         ? InlineBudget.Unlimited : InlineBudget.Default with { Bytes = Math.Min(InlineBudget.Default.Bytes, HardLimits.MaxResultBytes - _resultBytes) };
 
@@ -82,8 +82,8 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     private bool NeedsOldVersion(in PutCommand put) => put.KeepsValue || put.Lease.Kind == PutLeaseKind.Kept
         || (put.Lease.Kind == PutLeaseKind.Existing && state!.Leases.Find(put.Lease.Number) is { IsSingleKey: true });
 
-    /// <summary>True if an operation changes a key, and a later put depends on that key's old version. Puts are checked against the initial state.</summary>
-    /// <param name="needed">The keys that puts after this branch depend on. The method adds the keys that this branch's puts depend on.</param>
+    /// <summary>True if a put needs a key's old version, but an earlier operation changes that key. Puts are checked against the initial state.</summary>
+    /// <param name="needed">The keys whose old versions are needed after this branch. The method adds the keys that this branch needs.</param>
     private bool ChangesNeededKey(TransactionBranch branch, SortedSet<byte[]> needed)
     {
         foreach ((ReadOnlyMemory<byte> command, TransactionBranch? nested) in Enumerable.Reverse(branch.Operations))
@@ -213,7 +213,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
         _rangeKeys += query.IsSimple ? Math.Min(limit, count) : count;
         if (_measuresRanges)
         {
-            // Skip keys that the transaction changed, since other keys may take their place. Rules version 1 counts them, and even unrequested values.
+            // Skip changed keys, since other keys may replace them in the result. Rules version 1 counts changed keys, and ignores KeysOnly.
             bool isV1 = state!.Rules < RulesVersion.V2;
             RangeSet? changed = !isV1 && query.Revision == 0 ? new([.. _deletes, .. seen.Select(put => KeyRange.Only(put.Key))]) : null;
             _resultBytes += seen.Sum(put => put.ResultBytes)

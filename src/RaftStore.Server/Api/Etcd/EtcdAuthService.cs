@@ -30,7 +30,7 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Passwo
     /// <summary>Checks a user's password and issues a token.</summary>
     public async Task<AuthenticateResponse> AuthenticateAsync(EtcdCall call, AuthenticateRequest request)
     {
-        // Check the length again: the request may have arrived compressed, and stays in memory while it waits for hashing.
+        // Check the length again after decompression, because the request stays in memory until its password is hashed.
         if (await MessageMemoryLimiter.CheckPublicAsync((request.Name?.Length ?? 0) + (request.Password?.Length ?? 0)) is { } tooLong)
         {
             throw EtcdErrors.Of(tooLong);
@@ -55,7 +55,7 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Passwo
             ? AuthService.ChangeUser(rules, name, hash, roles: []).Change! : throw EtcdErrors.Precondition("user name already exists"));
     }
 
-    /// <summary>Changes a user's password. As in etcd, a user who was created without a password stays without one.</summary>
+    /// <summary>Changes a user's password. As in etcd, a user who was created without a password cannot be given a password.</summary>
     public async Task<HeaderResponse> ChangePasswordAsync(EtcdCall call, UserChangePasswordRequest request)
     {
         Problem? refused = await auth.PutUserAsync(call.Service, request.Name ?? "", roles: null, KvConditionKind.Exists,

@@ -8,6 +8,6 @@ internal readonly record struct EtcdCall(ServiceCall Service, CancellationToken 
     /// <summary>The context for calls to the services. As in etcd, streams survive a password change, and calls wait for a leader.</summary>
     public ServiceCall Service { get; init; } = Service with { Caller = Service.Caller with { SurvivesPasswordChange = true }, WaitsForLeader = true };
 
-    /// <summary>The HTTP request; null for the server's internal calls. If it is null, the response must not contain <see cref="DeferredItems"/>.</summary>
+    /// <summary>The HTTP request, or null for an internal call. The response to an internal call must not contain <see cref="DeferredItems"/>.</summary>
     public HttpContext? Http { get; init; }
 }

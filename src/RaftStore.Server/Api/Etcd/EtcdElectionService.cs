@@ -27,7 +27,7 @@ internal sealed class EtcdElectionService(NodeService node, EtcdWaitQueue queue,
         return await queue.IfLeaderAsync(call, leader, new RequestOp { RequestPut = put }) ?? throw NotLeader();
     }
 
-    /// <summary>Steps down. It has no effect if the caller is not the leader.</summary>
+    /// <summary>Gives up leadership of the election. Does nothing if the caller is not the leader.</summary>
     public async Task<HeaderResponse> ResignAsync(EtcdCall call, ResignRequest request)
     {
         LeaderKey leader = request.Leader ?? throw MissingLeader();
@@ -43,7 +43,7 @@ internal sealed class EtcdElectionService(NodeService node, EtcdWaitQueue queue,
             ? new LeaderResponse { Header = found.Header, Kv = leader } : throw EtcdErrors.Unknown("election: no leader");
     }
 
-    /// <summary>Streams the current leader's key and every value that the leader proclaims, and then continues with the next leader.</summary>
+    /// <summary>Streams the leader's key whenever a new leader is elected or the leader proclaims a value. Starts with the current leader.</summary>
     public async Task ObserveAsync(EtcdCall call, LeaderRequest request, IServerStreamWriter<LeaderResponse> responses)
     {
         for (long sent = 0; ;)

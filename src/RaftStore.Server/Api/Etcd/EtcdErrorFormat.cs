@@ -55,7 +55,7 @@ internal sealed class EtcdErrorFormat : IErrorFormat
         json.WriteNumber("code"u8, (int)status.StatusCode);
     });
 
-    /// <summary>Writes the error line that ends a failed stream: the fields that etcd's official builds write, plus <c>code</c> as in Debian's build.</summary>
+    /// <summary>Writes the error line that ends a failed stream. The line has the fields of etcd's official builds, plus Debian's <c>code</c> field.</summary>
     public static void WriteStreamEnd(HttpResponse response, Status status) => WriteJson(response, status, json =>
     {
         int httpStatus = EtcdErrors.HttpStatus(status.StatusCode);

@@ -29,7 +29,7 @@ internal static class EtcdErrors
 
     public static RpcException NoLeader() => Of(StatusCode.Unavailable, "no leader");
 
-    /// <summary>The error for a stalled watch. etcd's Go client then resumes the watch on another member; after <see cref="NoLeader"/> it gives up.</summary>
+    /// <summary>The error for a stalled watch. Unlike <see cref="NoLeader"/>, this error makes etcd's Go client resume the watch on another member.</summary>
     public static RpcException Stalled() => Of(StatusCode.Unavailable, "this member does not keep up with the cluster; use another one");
 
     public static RpcException IsLearner() => Of(StatusCode.Unavailable, "rpc not supported for learner");

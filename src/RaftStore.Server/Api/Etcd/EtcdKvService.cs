@@ -29,7 +29,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store)
                     return new RangeResponse { Header = header, Kvs = exists ? [item.ToMessage()] : null, Count = exists ? 1 : 0 };
                 }
 
-                // Copying and sending takes too long for the event loop.
+                // Move to the thread pool, because copying and sending the items would block the event loop.
                 await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
             }
 
@@ -138,7 +138,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store)
     }
 
     /// <summary>Builds the response to a command, and takes ownership of the outcome's reader.</summary>
-    /// <param name="hasWritten">True if the command was a write. An error must then tell the client that the write was applied.</param>
+    /// <param name="hasWritten">True if the command was a write. If building the response fails, the error says that the write was applied.</param>
     public static async ValueTask<T> RespondAsync<T>(EtcdCall call, ChangeOutcome outcome, bool hasWritten, Func<ValueTask<T>> make)
         where T : class
     {
@@ -157,7 +157,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store)
         }
     }
 
-    /// <summary>Maps a read's error. A caller who may not read the range must not learn whether it was compacted.</summary>
+    /// <summary>Converts a read error. A caller without read permission must not learn whether the revision was compacted.</summary>
     private RpcException ErrorOf(EtcdCall call, RangeQuery query, Problem problem) => EtcdErrors.Of(
         problem.Type.Status is not (StatusCodes.Status401Unauthorized or >= StatusCodes.Status500InternalServerError)
         && !store.MayStillRead(call.Service, query.Range) ? Permissions.Refuse(true) : problem);
@@ -165,7 +165,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store)
     private static ReadConstraints ConstraintsOf(RangeRequest request)
         => new(request.Serializable, Revision: request.Revision > 0 ? request.Revision : null) { ReadsKeys = true };
 
-    /// <summary>Releases the reader now or, if the response has deferred items, when the request ends.</summary>
+    /// <summary>Releases the reader. If the response has deferred items, the release is delayed until the request ends.</summary>
     private static void Release(EtcdCall call, KvReader? reader, object? response)
     {
         if (reader is not null && DeferredItems.In(response).Any())

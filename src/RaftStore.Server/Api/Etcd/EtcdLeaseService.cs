@@ -122,7 +122,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
 
     private async Task<LeaseKeepAliveResponse> RenewAsync(EtcdCall call, long id)
     {
-        // Take the header before the renewal, so that clients know that the lease existed at the header's revision.
+        // Create the header before renewing. Clients can then rely on the lease having existed at the header's revision.
         ResponseHeader header = node.Header();
         ChangeOutcome outcome = await leases.RenewAsync(call.Service, id);
 

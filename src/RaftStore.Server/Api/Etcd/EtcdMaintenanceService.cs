@@ -64,8 +64,8 @@ internal sealed class EtcdMaintenanceService(NodeService node, KvService store, 
         });
     }
 
-    /// <summary>Lists, raises or clears alarms. An alarm means that the store is full or that this node's data is corrupt. Alarms clear by themselves when the
-    /// cause is gone, unless an operator or <see cref="NodeQuota"/> has made the store read-only. As in etcd, the response to a change names the alarm that was
+    /// <summary>Lists, raises or clears alarms. An alarm means that the store is full or that this node's data is corrupt. An alarm clears automatically when
+    /// its cause is gone, unless an operator or <see cref="NodeQuota"/> has made the store read-only. As in etcd, the response names the alarm that the request
     /// raised or cleared.</summary>
     public async Task<AlarmResponse> AlarmAsync(EtcdCall call, AlarmRequest request)
     {
@@ -156,7 +156,7 @@ internal sealed class EtcdMaintenanceService(NodeService node, KvService store, 
         return read.Problem is { } refused ? throw EtcdErrors.Of(refused) : read.View!.Limits.IsReadOnly;
     }
 
-    /// <summary>The store's size, which anybody may read. With authentication enabled, it is rounded up to whole MiB to hide the lengths of values.</summary>
+    /// <summary>The store size shown to any caller. With authentication enabled, the size is rounded up to whole MiB to hide the lengths of values.</summary>
     private long PublicSize() => node.View is not { } view ? 0
         : view.Table<AuthView>().IsEnabled ? ((view.UsedBytes >> 20) + 1) << 20 : view.UsedBytes;
 }

@@ -6,7 +6,7 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>Maps each method of etcd's API as a gRPC endpoint and as endpoints of the JSON gateway, with one handler and one policy.</summary>
+/// <summary>Maps each method of etcd's API to a gRPC endpoint and to JSON gateway endpoints. These endpoints share a handler and a policy.</summary>
 internal sealed class EtcdMethodMapper(EtcdInterceptor interceptor, JsonGateway gateway, MessageMemoryLimiter memory, IErrorFormat errors)
     : IServiceMethodProvider<EtcdMethodMapper>
 {
@@ -22,7 +22,7 @@ internal sealed class EtcdMethodMapper(EtcdInterceptor interceptor, JsonGateway 
 
     /// <summary>Adds a method with one request and one response.</summary>
     /// <param name="jsonPaths">The method's paths in the JSON gateway, without the version prefix.</param>
-    /// <remarks>Mapped as a one-message stream, which has the same wire format but lets the handler wait until the client has read the response.</remarks>
+    /// <remarks>The method is mapped as a one-message stream. The wire format is the same, but the handler can wait for the client to read.</remarks>
     public EtcdMethod Unary<TRequest, TResponse>(
         Method<TRequest, TResponse> method, RequiredPermission permission, Func<EtcdCall, TRequest, Task<TResponse>> handler, params string[] jsonPaths)
         where TRequest : class, new()

@@ -106,7 +106,7 @@ internal sealed class EtcdTxnService(NodeService node, KvService store)
         List<ResponseOp> responses = new(requests.Count);
         for (int i = 0; i < requests.Count; i++)
         {
-            // Operations before the first change show the old revision.
+            // Responses to operations before the first write carry the previous revision.
             KvResult part = result.Parts[i];
             header = header.Revision == part.Revision ? header : new ResponseHeader { Revision = part.Revision };
             responses.Add(requests[i] switch

@@ -8,8 +8,8 @@ using RaftStore.Services.Watches;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>The queue behind etcd's locks and elections. Each waiter has a key under the queue's name, and the oldest key wins. etcd's client libraries
-/// create the same keys themselves, so both kinds of waiters share one queue.</summary>
+/// <summary>The queue behind etcd's locks and elections. Each waiter has a key under the queue's name, and the oldest key wins. etcd's client libraries create
+/// keys in the same format, so they can share a queue with callers of this service.</summary>
 internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchService watches, EtcdKvService keys, EtcdTxnService transactions)
 {
     /// <summary>The TTL of the lease that the server grants if the caller passes no lease.</summary>
@@ -23,8 +23,8 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
     /// <summary>The keys of a queue.</summary>
     public static KeyRange Under(ReadOnlyMemory<byte> name) => KeyRange.Prefix((byte[])[.. name.Span, (byte)'/']);
 
-    /// <summary>Calls with the same name and lease share a queue key, and only the first call may write that key. The calls coordinate through an idempotency
-    /// key, so the store applies only the first of <see cref="TryLeaveAsync"/> and <see cref="PinAsync"/>.</summary>
+    /// <summary>Adds an idempotency key to a call. Calls with the same name and lease share a queue key, which only the first call may write. The idempotency
+    /// key ensures that the store applies either <see cref="TryLeaveAsync"/> or <see cref="PinAsync"/>, whichever comes first.</summary>
     private static ServiceCall Idempotent(EtcdCall call, KeyValue own) => call.Service with
     {
         Caller = Caller.Cluster,
@@ -81,8 +81,8 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
             }
             catch (Exception e) when (e is OperationCanceledException or RpcException or AccessDeniedException)
             {
-                // The call was cancelled or has failed, so its key must not block later waiters. The key is deleted even if the caller no longer has permission
-                // to write it.
+                // Delete the key of a cancelled or failed call, so that it does not block later waiters. This happens even if the caller has lost its write
+                // permission.
                 Func<Task<bool>> leave = () => TryLeaveAsync(Idempotent(call, own), Under(name), own, isCreator: entered.Succeeded);
                 _ = await leave() ? Task.CompletedTask : Task.Run(() => RetryLeaveAsync(leave), CancellationToken.None);
                 throw node.Stopping.IsCancellationRequested ? EtcdErrors.Stopped() : e;
@@ -146,7 +146,7 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
         && (refused.Type == ProblemType.KeyReused ? true : throw EtcdErrors.Of(refused));
 
     /// <summary>Deletes a failed call's key, unless the key is pinned.</summary>
-    /// <param name="isCreator">False if an earlier call created the key. The earlier call may hold the lock, so the oldest key is then not deleted.</param>
+    /// <param name="isCreator">False if an earlier call created the key. Such a key is kept if it is the oldest, because that call may hold the lock.</param>
     /// <returns>False if the cluster did not respond.</returns>
     private async Task<bool> TryLeaveAsync(ServiceCall once, KeyRange queue, KeyValue own, bool isCreator)
     {
@@ -190,7 +190,7 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
         }
     }
 
-    /// <summary>The changes after a revision, with version 0 for a delete. The sequence ends if history has been compacted.</summary>
+    /// <summary>Streams the changes after a revision. A deleted key has version 0. The sequence ends if history has been compacted.</summary>
     public async IAsyncEnumerable<KeyValue> ChangesAsync(EtcdCall call, WatchQuery query, long afterRevision)
     {
         (WatchStream? stream, Problem? problem) = await watches.WatchAsync(call.Service, query, afterRevision);

@@ -11,7 +11,7 @@ internal sealed class EtcdWatcher : IDisposable
     /// <summary>If the client allows fragments, a response is split when its keys and values exceed this many bytes.</summary>
     private const long MaxFragmentBytes = 1 << 20;
 
-    /// <summary>If more revisions than this are waiting, the client is behind, and gets several revisions in one response.</summary>
+    /// <summary>If more than this many revisions are pending, several revisions are batched into one response.</summary>
     private const int MaxSeparate = 32;
 
     /// <summary>The maximum number of revisions in one response, as in etcd.</summary>
@@ -64,8 +64,8 @@ internal sealed class EtcdWatcher : IDisposable
         };
     }
 
-    /// <summary>Groups changes into responses. As in etcd, history from before the watch began comes in batches of <see cref="MaxRevisions"/>, and each later
-    /// revision has its own response. A revision is split only if the client allows fragments.</summary>
+    /// <summary>Groups changes into responses. As in etcd, revisions from before the watch was created are sent in batches of <see cref="MaxRevisions"/>. Each
+    /// later revision has its own response. A revision is split only if the client allows fragments.</summary>
     /// <returns>Each response, with the revision for its header and its size in memory.</returns>
     /// <param name="isEncoded">True for gRPC, which sends the same bytes to every watch. False for JSON.</param>
     public IEnumerable<(WatchResponse Response, long Revision, long Bytes)> ToResponses(IReadOnlyList<WatchMessage> messages, bool isEncoded)

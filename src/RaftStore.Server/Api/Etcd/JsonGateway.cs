@@ -33,7 +33,7 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
                 context.Response.ContentType = MediaTypes.Json;
                 await WriteLongAsync(context.Response.BodyWriter, message);
 
-                // The memory permit must last until the client has read the response.
+                // Flush here, so that the memory permit is held until the client has read the response.
                 await context.Response.BodyWriter.FlushAsync(context.RequestAborted);
                 return null;
             }
@@ -84,7 +84,7 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
         return body.WrittenMemory;
     }
 
-    /// <summary>Writes a response only as fast as the client reads. The operations or <see cref="DeferredItems"/> come last, after all other fields.</summary>
+    /// <summary>Writes a response only as fast as the client reads. A transaction's operations and <see cref="DeferredItems"/> are written last.</summary>
     private static async Task WriteLongAsync<T>(PipeWriter body, T response)
     {
         if (response is TxnResponse { Responses: [_, ..] operations } transaction)

@@ -109,7 +109,7 @@ internal sealed class LongResponse
         AddField(field, add);
     }
 
-    /// <summary>Adds a nested message. The length precedes the message, but is known only after the message has been added.</summary>
+    /// <summary>Adds a nested message. Its length prefix is filled in afterwards, once the length is known.</summary>
     private void AddField(int field, Action addMessage)
     {
         (int position, long before) = (_parts.Count, _length);

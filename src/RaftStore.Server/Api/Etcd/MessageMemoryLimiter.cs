@@ -70,11 +70,11 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
         return true;
     }
 
-    /// <summary>Waits until there is memory to send a message of a watch. Dispose of the permit when the client has read the message.</summary>
+    /// <summary>Waits until there is enough memory to send a watch response. Dispose of the permit when the client has read the response.</summary>
     public async ValueTask<IDisposable?> HoldForWatchAsync(object owner, long bytes, CancellationToken cancellationToken) => bytes <= FreeBytes
         ? null : await budget.Responses.AcquireAsync(owner, Math.Min(bytes, budget.Responses.MaxPermitBytes), Timeout.InfiniteTimeSpan, cancellationToken);
 
-    /// <summary>True if the call changed the store. An ordinary error would then wrongly tell the client that nothing changed.</summary>
+    /// <summary>True if the call changed the store. Such a call must not fail with an error that implies that nothing changed.</summary>
     private static bool HasWritten(object? response) => response is DeleteRangeResponse or PutResponse
         || (response is TxnResponse { Responses: { } parts }
             && parts.Exists(part => part.ResponsePut is not null || part.ResponseDeleteRange is not null || HasWritten(part.ResponseTxn)));
@@ -148,7 +148,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
                     throw EtcdErrors.Of(TooLongForPublic);
                 }
 
-                // Charge the request, not its connection, because an application may send all its puts over one connection.
+                // Charge the memory per request, not per connection, because an application may send all its puts over one connection.
                 _permit?.Dispose();
                 _permit = memory.TryAcquire(this, bytes) ?? throw EtcdErrors.TooManyRequests();
             }

@@ -5,7 +5,7 @@ using RaftStore.Kv.Commands.Transactions;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>Rejects the transactions that etcd 3.5.30 rejects before applying them. Our state machine is less strict.</summary>
+/// <summary>Applies etcd 3.5.30's validation of transactions, which is stricter than our state machine's.</summary>
 internal static class TxnRules
 {
     private static readonly Comparer<ReadOnlyMemory<byte>> KeyOrder =
@@ -28,7 +28,7 @@ internal static class TxnRules
         return total;
     }
 
-    /// <summary>A quick precheck. Returns false if the branch has a single non-nested operation, or has only reads and puts of distinct keys.</summary>
+    /// <summary>A quick precheck. A branch cannot conflict if it has one non-nested operation, or only reads and puts of distinct keys.</summary>
     private static bool MayConflict(List<RequestOp> branch)
     {
         if (branch is [] or [{ RequestTxn: null }])
@@ -41,7 +41,7 @@ internal static class TxnRules
             ? hashes.Add(XxHash3.HashToUInt64(put.Key.Span)) : operation.RequestRange is not null);
     }
 
-    /// <param name="maxParts">The limit for each list. For a nested transaction, the limit is reduced by the length of the parent's longest list.</param>
+    /// <param name="maxParts">The maximum length of each list. A nested transaction gets this limit minus the length of its parent's longest list.</param>
     private static int CheckParts(TxnRequest request, int maxParts)
     {
         (List<Compare> compares, List<RequestOp> success, List<RequestOp> failure) = (request.Compare ?? [], request.Success ?? [], request.Failure ?? []);

@@ -23,7 +23,7 @@ internal sealed class WatchSession(
     /// <summary>How long a new watch waits for this node to catch up, in milliseconds.</summary>
     private const int ConfirmTimeoutMs = 2000;
 
-    /// <summary>How many ids of compacted watches to remember for clients that never cancel them.</summary>
+    /// <summary>The maximum number of compacted watch ids to remember. Some clients never cancel a compacted watch.</summary>
     private const int MaxCompacted = 10_000;
 
     /// <summary>How long the stream of an unauthenticated client stays open. Such a client cannot create watches.</summary>
@@ -31,7 +31,7 @@ internal sealed class WatchSession(
 
     private static readonly TimeSpan LongTime = TimeSpan.FromHours(1);
 
-    /// <summary>After a progress request, the initial delay before checking whether all changes have been sent. The delay doubles with each check.</summary>
+    /// <summary>The initial polling delay while a progress request waits for all changes to be sent. The delay doubles after each poll.</summary>
     private static readonly TimeSpan ProgressDelay = TimeSpan.FromMilliseconds(5);
 
     private static readonly TimeSpan MaxProgressDelay = TimeSpan.FromSeconds(1);
@@ -152,8 +152,8 @@ internal sealed class WatchSession(
         }
     }
 
-    /// <summary>Opens a watch. With no start revision, the watch starts after all acknowledged writes. If there is no quorum, it starts at this node's
-    /// revision, as in etcd.</summary>
+    /// <summary>Opens a watch. By default, the watch starts after all acknowledged writes. Without a quorum, it starts at this node's revision, as in
+    /// etcd.</summary>
     private async Task<(WatchStream?, Problem?)> OpenAsync(WatchQuery query, long startRevision)
     {
         long after = startRevision - 1;
@@ -198,7 +198,7 @@ internal sealed class WatchSession(
                 return;
             }
 
-            // Clients expect all the changes that they have missed to arrive in one response.
+            // Clients expect to receive all missed changes in one response.
             stream.PieceBytes = MaxHistoryBytes;
             stream.NeedsLeader = false;
             stream.MemoryOwner = _memoryOwner;
@@ -247,7 +247,7 @@ internal sealed class WatchSession(
                 long revision = watch.Stream.Revision;
                 if (messages.Count > 0)
                 {
-                    // Only a gRPC stream has an HttpContext here.
+                    // Http is set only for gRPC streams, not for JSON streams.
                     foreach ((WatchResponse response, long last, long bytes) in watch.ToResponses(messages, isEncoded: call.Http is not null))
                     {
                         await SendAsync(response with { Header = node.HeaderAt(last) }, watch, bytes);
@@ -275,7 +275,7 @@ internal sealed class WatchSession(
         }
         catch (Exception failure)
         {
-            // End the stream, or the client would assume that nothing has changed.
+            // End the stream. Otherwise the client would assume that its keys have not changed.
             _failure = ExceptionDispatchInfo.Capture(failure);
             await _end.CancelAsync();
         }

@@ -3,7 +3,7 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Http;
 
-/// <summary><c>POST /v1/revision/bump</c>: raises the revision above another store's revision, so that the other store's clients can migrate here.</summary>
+/// <summary><c>POST /v1/revision/bump</c>: raises the revision above that of another store, so that clients can migrate from that store.</summary>
 internal sealed class BumpEndpoint(KvService store, BodyReader bodies, CommonHeaders common)
 {
     public async ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)

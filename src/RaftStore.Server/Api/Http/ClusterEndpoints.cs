@@ -65,7 +65,7 @@ internal sealed class ClusterEndpoints(
                 $"This node has no state hash for index {at}: it records one at every 1,000th applied index and keeps the last few.");
         }
 
-        // Exact totals would reveal when somebody else's key is created, and how long its value is.
+        // Exact totals would reveal when another user creates a key, and how long the value is.
         bool showsTotals = view is not null
             && Permissions.Check(new ServiceCall(request.Call.Caller, RequiredPermission.Metrics), view.Table<AuthView>()) is null;
         Contracts.NodeStatus body = Describe(status, hash, showsTotals);
@@ -186,7 +186,7 @@ internal sealed class ClusterEndpoints(
         _ => throw new ArgumentOutOfRangeException(nameof(role), role, "Not a role."),
     };
 
-    /// <summary>The repair stage's name in the responses of status and repair.</summary>
+    /// <summary>The name of a repair stage in status and repair responses.</summary>
     public static string StageName(RepairStage stage) => stage switch
     {
         RepairStage.None or RepairStage.Waiting => "waiting",

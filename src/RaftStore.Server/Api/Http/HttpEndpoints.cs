@@ -168,7 +168,7 @@ internal static class HttpEndpoints
         routes.MapPost("/v1/cluster/finalize", routes.Create<UpgradeEndpoint>().FinalizeAsync).RequireNodeState(RequiredNodeState.Serving)
             .Describe<FinalizeUpgradeRequest, FinalizeUpgradeResponse>("Finalize a rolling upgrade");
 
-        // An operator who changes members must also be able to see them.
+        // Callers who may change members are exempt from the rate limit here, because they need to see the members.
         ClusterEndpoints cluster = routes.Create<ClusterEndpoints>();
         RouteGroupBuilder status = routes.MapGroup("").RequirePermission(RequiredPermission.Authenticated)
             .WithPolicy(policy => policy with { RateLimitExemption = RequiredPermission.Members });

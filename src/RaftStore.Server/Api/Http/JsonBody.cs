@@ -139,7 +139,7 @@ internal static class JsonBody
                 case JsonTypeInfoKind.Enumerable when token == JsonTokenType.StartArray:
                     return CheckItems(info.ElementType!, field);
                 case JsonTypeInfoKind.None when type == typeof(JsonElement):
-                    // The handler checks the type. Invalid text must throw here, and not when the handler reads it.
+                    // The handler checks the value's type. Decode strings now, so that invalid text throws here and not in the handler.
                     _ = token == JsonTokenType.String ? _reader.GetString() : null;
                     _reader.Skip();
                     return null;

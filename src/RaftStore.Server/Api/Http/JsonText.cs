@@ -79,7 +79,7 @@ internal static class JsonText
         return true;
     }
 
-    /// <summary>The longest prefix of at most <paramref name="length"/> bytes that does not split a character of valid UTF-8.</summary>
+    /// <summary>Finds where to split valid UTF-8 without cutting a character in two. The result is at most <paramref name="length"/>.</summary>
     private static int WholeRunes(ReadOnlySpan<byte> utf8, int length)
     {
         if (length == utf8.Length)

@@ -56,7 +56,7 @@ internal sealed class KvLists(KvService store, CommonHeaders common)
         bool isStream = MediaTypes.Accepts(headers.Accept, MediaTypes.Ndjson);
         RangeCursor items = read.Reader!.Read(new RangeQuery(range)
         {
-            // In a RangeQuery, revision 0 means the latest. Here 0 means the state before the first write, which is the same as revision 1.
+            // In this API, revision 0 is the empty store, which equals revision 1. A RangeQuery would treat 0 as the latest revision.
             Revision = Math.Max(revision, 1),
             Limit = request.Limit > 0 || isStream ? request.Limit : KvRequest.MaxLimit,
             IsDescending = request.Reverse,

@@ -48,7 +48,7 @@ internal enum KvParameters
     /// <summary><c>max_staleness</c>.</summary>
     MaxStaleness = 1 << 15,
 
-    /// <summary>Parameters for how recent a read must be.</summary>
+    /// <summary>The parameters that control how recent a read must be.</summary>
     Recency = Consistency | MinRevision | MaxStaleness,
 
     /// <summary><c>revision</c>.</summary>

@@ -44,7 +44,7 @@ internal sealed class KvReads(KvService store, CommonHeaders common)
 
         if (valueBytes > SliceBytes)
         {
-            // Copying and sending takes too long for a thread that serves other sockets or runs the event loop.
+            // Move to the thread pool, because copying and sending a long value would block the I/O thread or the event loop.
             await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
             if ((SlowClientLimiter.Check(context) ?? await store.Responses.HoldAsync(context, valueBytes)) is { } overloaded)
             {
@@ -142,7 +142,7 @@ internal sealed class KvReads(KvService store, CommonHeaders common)
             return;
         }
 
-        // If the response is not chunked, Kestrel does not send what is written after the last flush. So flush every slice.
+        // Flush every slice. In a non-chunked response, Kestrel does not send bytes that are written after the last flush.
         for (ReadOnlyMemory<byte> rest = item.Value; !rest.IsEmpty;)
         {
             int length = Math.Min(rest.Length, SliceBytes);

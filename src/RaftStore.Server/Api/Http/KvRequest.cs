@@ -3,7 +3,7 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Http;
 
-/// <summary>A parsed key-value request from a pool. The code that writes the response disposes of the request, which returns it to the pool. Do not use the
+/// <summary>A parsed, pooled key-value request. The handler disposes of the request after responding, which returns the request to the pool. Do not use the
 /// request or its buffers afterwards.</summary>
 internal sealed class KvRequest(BodyBuffer body, Action<KvRequest>? returnToPool = null) : IDisposable
 {
@@ -107,7 +107,7 @@ internal sealed class KvRequest(BodyBuffer body, Action<KvRequest>? returnToPool
         return _key;
     }
 
-    /// <summary>Sets how many bytes of the buffer are the key.</summary>
+    /// <summary>Sets the length of the key in the buffer.</summary>
     public void SetKeyLength(int length) => _keyLength = length;
 
     /// <summary>Clears the request and returns it to its pool.</summary>

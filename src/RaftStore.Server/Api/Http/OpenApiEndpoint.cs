@@ -11,8 +11,7 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Http;
 
-/// <summary><c>GET /openapi.json</c>: the OpenAPI document of every endpoint that has an <see cref="OperationDescription"/>. The first request builds
-/// it.</summary>
+/// <summary><c>GET /openapi.json</c>: describes every endpoint that has an <see cref="OperationDescription"/>. The document is built on first use.</summary>
 internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders common)
 {
     private const string DocumentName = "v1";

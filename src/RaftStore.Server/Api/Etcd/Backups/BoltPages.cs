@@ -34,7 +34,7 @@ internal sealed class BoltPages(IBufferWriter<byte> target)
     public long Count { get; private set; }
 
     /// <summary>Writes the start of the file: both meta pages, and an empty list of free pages.</summary>
-    /// <param name="pageCount">How many pages the file will have. The last page must be the file's root.</param>
+    /// <param name="pageCount">How many pages the file will have. The last page must be the file's root page.</param>
     public void WriteStart(long pageCount)
     {
         for (int transaction = 0; transaction < MetaPages; transaction++)

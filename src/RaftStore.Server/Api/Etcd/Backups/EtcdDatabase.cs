@@ -68,7 +68,7 @@ internal static class EtcdDatabase
         ArrayBufferWriter<byte> scratch = new();
         IEnumerable<KvLease> all = view.Table<LeasesView>().All;
 
-        // In byte order, negative ids come last.
+        // The ids are sorted by their big-endian bytes, so negative ids come last.
         return all.Where(lease => lease.Id > 0).Concat(all.Where(lease => lease.Id < 0)).Select(lease =>
             (BigEndian(lease.Id), EtcdMarshaller<StoredLease>.Encode(new StoredLease { Id = lease.Id, Ttl = (lease.TtlMs + 999) / 1000 }, scratch)));
     }
@@ -76,7 +76,7 @@ internal static class EtcdDatabase
     private static Row[] Compaction(long revision) =>
         [("finishedCompactRev"u8.ToArray(), RevisionKey(revision, place: 0)), ("scheduledCompactRev"u8.ToArray(), RevisionKey(revision, place: 0))];
 
-    /// <summary>etcd's database key for a change: the revision, and the change's position within that revision.</summary>
+    /// <summary>Builds etcd's database key for a change. The key consists of the revision and the change's position in that revision.</summary>
     private static byte[] RevisionKey(long revision, long place) => [.. BigEndian(revision), (byte)'_', .. BigEndian(place)];
 
     private static byte[] BigEndian(long number)

@@ -7,8 +7,7 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Server.Api.Etcd.Backups;
 
-/// <summary>Responds to <c>etcdctl snapshot save</c> with a file that both etcd's tools and ours can restore; <see cref="EmbeddedSnapshot"/> describes the
-/// format.</summary>
+/// <summary>Serves <c>etcdctl snapshot save</c>. Both etcd and RaftStore can restore the file. <see cref="EmbeddedSnapshot"/> describes the format.</summary>
 internal sealed class EtcdSnapshotService(NodeService node, BackupService backups, EtcdMaintenanceService maintenance)
 {
     /// <summary>The maximum number of bytes in one response.</summary>

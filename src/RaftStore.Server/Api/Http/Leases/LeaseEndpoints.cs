@@ -32,7 +32,7 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
         return outcome.Problem ?? WriteGrant(context, outcome.Result);
     }
 
-    /// <summary>Handles <c>POST /v1/sessions</c>. A session is a lease whose TTL equals the time for which the results of idempotent writes are kept.</summary>
+    /// <summary>Handles <c>POST /v1/sessions</c>. A session is a lease whose TTL is the retention time of idempotent write results.</summary>
     public async ValueTask<Problem?> OpenSessionAsync(HttpContext context, ApiRequest request)
     {
         if (QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed)
@@ -64,7 +64,7 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
             writer);
     }
 
-    /// <summary>Writes the lease's keys, as plain strings only if all of them are valid UTF-8.</summary>
+    /// <summary>Writes the lease's keys. Plain strings are used only if every key is valid UTF-8.</summary>
     private static async ValueTask WriteKeysAsync(PipeWriter writer, KvLease lease, bool utf8, int limit)
     {
         bool plain = utf8 && lease.Keys.Take(limit).All(key => Utf8.IsValid(key));

@@ -22,7 +22,7 @@ internal sealed class LockEndpoints(LockService locks, BodyReader bodies, Common
             : GetAsync(context, request, name);
     }
 
-    /// <summary>Derives the owner from the idempotency key and the account. A retry then finds its own claim, but another account cannot.</summary>
+    /// <summary>Derives the owner from the idempotency key and the account. A retry then gets the same claim, but other accounts do not.</summary>
     private static string DefaultOwner(in ServiceCall call) => call.Guard?.OnceKey switch
     {
         null => "",
@@ -87,7 +87,7 @@ internal sealed class LockEndpoints(LockService locks, BodyReader bodies, Common
             return unread;
         }
 
-        // Reading a lock requires read permission for the key that has the lock's name.
+        // Reading a lock requires read permission for the key with the same name.
         read.View!.Demand(Encoding.UTF8.GetBytes(name));
         LocksView view = read.View.Table<LocksView>();
         if (view.Holder(name) is not { } holder)

@@ -6,7 +6,7 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Http.Transactions;
 
-/// <summary><c>POST /v1/txn</c>: compares, then runs one of two lists of operations, atomically.</summary>
+/// <summary><c>POST /v1/txn</c>: atomically evaluates the comparisons and runs the success or failure branch.</summary>
 internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, CommonHeaders common)
 {
     public async ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
@@ -38,7 +38,7 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
         return null;
     }
 
-    /// <summary>The longest item of a result's deferred reads, in bytes.</summary>
+    /// <summary>The length of the longest item in a result's deferred reads, in bytes.</summary>
     private static int LongestItem(KvResult result, KvReader reader)
         => result.Deferred is { } query ? reader.Read(query).Measure().LongestBytes : result.Parts.Select(part => LongestItem(part, reader)).Append(0).Max();
 

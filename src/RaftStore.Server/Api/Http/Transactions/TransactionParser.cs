@@ -126,7 +126,7 @@ internal sealed class TransactionParser(bool isUtf8)
         };
     }
 
-    /// <param name="subject">The comparison or operation that selects the keys, as named in the error message.</param>
+    /// <param name="subject">The name of the comparison or operation, for the error message.</param>
     private KeyRange ToRange(KeySelector keys, string subject) => (keys.Key, keys.Prefix, keys.Start, keys.End) switch
     {
         ({ } key, null, null, null) => KeyRange.Only(Decode(key, "key")),

@@ -99,7 +99,7 @@ internal sealed class TransactionWriter(PipeWriter writer, bool isUtf8, KvReader
         }
     }
 
-    /// <summary>The previous items of a delete. For a single key the result itself holds the item; for a range the result's parts hold the items.</summary>
+    /// <summary>The items that a delete removed. A single key's item is in the result itself. A range's items are in the result's parts.</summary>
     private static IEnumerable<KvItem> ItemsOf(KvResult result) => result.Previous is { } one ? [one] : result.Parts.Select(part => part.Previous!.Value);
 
     private async ValueTask<bool> WriteItemsAsync(IEnumerable<KvItem> items)

@@ -22,7 +22,7 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Body
             ?? SlowClientLimiter.Check(context)) is { } refused
             ? new(refused) : SendAsync(context, watches.WatchAsync(request.Call, query!, after), progress);
 
-    /// <summary>Sends a watch until it ends. Each parameter and local variable of this method adds to the memory of every idle watch.</summary>
+    /// <summary>Streams a watch until it ends. Keep parameters and locals few, because every idle watch holds them in memory.</summary>
     private async ValueTask<Problem?> SendAsync(HttpContext context, ValueTask<(WatchStream?, Problem?)> opening, TimeSpan progress)
     {
         (WatchStream? stream, Problem? refused) = await opening;
