@@ -30,6 +30,9 @@ internal sealed class SnapshotScheduler : LoopComponent
     /// <summary>A burst ends once the write rate has been below the burst threshold for this many milliseconds.</summary>
     private const long BurstPauseMs = 1_000;
 
+    /// <summary>Snapshots that take less time than this are not staggered.</summary>
+    private const long MinStaggerMs = 100;
+
     private readonly LoopContext _context;
     private readonly Applier _applier;
     private readonly LogState _log;
@@ -80,8 +83,8 @@ internal sealed class SnapshotScheduler : LoopComponent
 
     /// <summary>The delay before a routine snapshot. All members have the same log, so their snapshots become due at the same moment. The voters take turns in
     /// the order of their ids, so that the others still form a fast quorum.</summary>
-    private long StaggerMs => Math.Max(0, _context.Core.AppliedConfiguration.AllVoterIds.IndexOf(_context.Self))
-        * ((_applier.Store?.SnapshotBytes ?? 0) * 1000 / _context.Options.SnapshotBytesPerSecond);
+    private long StaggerMs => _applier.Store?.SnapshotBytes * 1000 / _context.Options.SnapshotBytesPerSecond is >= MinStaggerMs and long durationMs
+        ? durationMs * Math.Max(0, _context.Core.AppliedConfiguration.AllVoterIds.IndexOf(_context.Self)) : 0;
 
     private bool IsSlowToReplay => _applier.Store is { } store
         && store.Steps - _savedSteps > Math.Max(_context.Options.SnapshotSteps, store.VersionCount / 2) * (_context.NowMs < _burstEndMs ? BurstFactor : 1);

@@ -46,7 +46,8 @@ public sealed class WriteAheadLogTests
         string path = WalDirectory.SegmentPath(LogDriver.Directory, 1);
         byte[] recycled = driver.Disk.Content(path);
         recycled.AsSpan(4096).Fill(0xEE);
-        driver.Disk.SetContent(path, recycled);
+        using IFile segment = driver.Disk.Open(path, FileOpenMode.ReadWrite);
+        segment.Write(0, recycled);
 
         driver.Write(batches: LogDriver.Batch(2, 1, payloadBytes: 5000));
 
