@@ -154,10 +154,19 @@ internal static class TlsCommand
         request.CertificateExtensions.Add(new X509KeyUsageExtension(X509KeyUsageFlags.DigitalSignature, critical: true));
         request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension([.. usages], critical: false));
         request.CertificateExtensions.Add(X509AuthorityKeyIdentifierExtension.CreateFromCertificate(ca, true, false));
-        DateTimeOffset until = DateTimeOffset.UtcNow.AddDays(days);
-        using X509Certificate2 certificate = request.Create(
-            ca, DateTimeOffset.UtcNow - ClockSkew, until < ca.NotAfter ? until : ca.NotAfter, RandomNumberGenerator.GetBytes(16));
-        Save(path, certificate.ExportCertificatePem(), key);
+
+        // A certificate must not be valid before or after its CA.
+        (DateTimeOffset from, DateTimeOffset until) = (DateTimeOffset.UtcNow - ClockSkew, DateTimeOffset.UtcNow.AddDays(days));
+        try
+        {
+            using X509Certificate2 certificate = request.Create(
+                ca, from > ca.NotBefore ? from : ca.NotBefore, until < ca.NotAfter ? until : ca.NotAfter, RandomNumberGenerator.GetBytes(16));
+            Save(path, certificate.ExportCertificatePem(), key);
+        }
+        catch (ArgumentException)
+        {
+            throw new UsageException($"ca.crt cannot sign {path}.crt. It must be a CA certificate that is valid now, with an ECDSA key");
+        }
     }
 
     /// <summary>Writes the private key before the certificate, so that no certificate exists without its key. Only the file's owner can read the key.</summary>

@@ -1,3 +1,5 @@
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
 using RaftStore.Kvctl.Tests.Fakes;
 
 namespace RaftStore.Kvctl.Tests.Auth;
@@ -34,6 +36,25 @@ public sealed class AuthCommandTests : IDisposable
         await RunAsync("login", "ada");
 
         Assert.Null(await ShownAsync("--cert", Path.Combine(_home, "web.crt"), "--key", Path.Combine(_home, "web.key")));
+    }
+
+    // Defect: kvctl crashed if the CA came from another tool and was less than an hour old, or if it had expired.
+    [Theory]
+    [InlineData(0, 0)]
+    [InlineData(-2, 2)]
+    public async Task TlsClient_WithAForeignCa_IssuesACertificateOrSaysWhyNot(int firstDay, int code)
+    {
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        CertificateRequest request = new("CN=mine", key, HashAlgorithmName.SHA256);
+        request.CertificateExtensions.Add(new X509BasicConstraintsExtension(true, false, 0, true));
+        request.CertificateExtensions.Add(new X509SubjectKeyIdentifierExtension(request.PublicKey, critical: false));
+        using X509Certificate2 ca = request.CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(firstDay), DateTimeOffset.UtcNow.AddDays(firstDay + 1));
+        await File.WriteAllTextAsync(Path.Combine(_home, "ca.crt"), ca.ExportCertificatePem());
+        await File.WriteAllTextAsync(Path.Combine(_home, "ca.key"), key.ExportPkcs8PrivateKeyPem());
+
+        Shell.Ran ran = await RunAsync("tls", "client", _home, "web");
+
+        Assert.Equal((code, code == 0), (ran.Code, File.Exists(Path.Combine(_home, "web.crt"))));
     }
 
     [Theory]
