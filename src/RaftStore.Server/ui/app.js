@@ -11,8 +11,8 @@ import { Load, Overview } from './views/overview.js';
 
 const THEME = 'raftstore.theme';
 const PAGES = [
-  { path: '', title: 'Cluster', View: Overview },
-  { path: 'load', title: 'Load', View: Load },
+  { path: '', title: 'Cluster', View: Overview, asksMembers: true },
+  { path: 'load', title: 'Load', View: Load, asksMembers: true },
   { path: 'keys', title: 'Keys', View: Keys, readsStore: true },
   { path: 'locks', title: 'Locks', more: ' and leases', View: Locks, readsStore: true },
   { path: 'backups', title: 'Backups', more: ' and alarms', View: Backups },
@@ -55,6 +55,7 @@ function Dashboard({ onLogOut }) {
         <p class="notice warn" role="status">
           <b>This data may be stale.</b> It is the copy on ${monitor.self.name}, which ${model.self?.healthy ? 'is behind' : 'has no leader and cannot write'}.
         </p>`}
+      ${model && page.asksMembers && !monitor.error && html`<${MissingDetails} members=${model.members} onLogIn=${onLogOut} />`}
       ${model ? html`<${Page} key=${page.path} View=${page.View} model=${model} monitor=${monitor} parameters=${route.parameters} />`
         : !monitor?.error && html`<${Empty}>${monitor ? `${monitor.self.name} is ${monitor.self.phase}: ${monitor.self.detail}` : 'Loading…'}<//>`}
     </main>`;
@@ -78,6 +79,16 @@ const Offline = ({ error, members = [] }) => html`
     <b>${error.message}</b> This page is out of date, and keeps retrying.
     ${members.filter(member => /^https?:\/\//.test(member.client)).map(member => html` <a href="${member.client}/ui/">Open ${member.name}</a>`)}
   </p>`;
+
+/** Explains gaps in the tables and plots. A member that is down has an alarm instead. */
+function MissingDetails({ members, onLogIn }) {
+  const missing = members.filter(member => member.error && (member.healthy || member.isHidden));
+  return missing.length > 0 && html`
+    <p class="notice warn" role="status">
+      <b>No details of ${missing.map(member => member.name).join(', ')}.</b> ${missing[0].error.message}
+      ${missing[0].error.status === 401 && html` <button onClick=${onLogIn}>Log in</button>`}
+    </p>`;
+}
 
 function ThemeSwitch() {
   const toggle = () => {

@@ -14,23 +14,30 @@ internal sealed class Browser(IPlaywright playwright, IBrowser chromium, IPage p
     public IPage Page => page;
 
     /// <summary>Starts the <c>chromium</c> on the <c>PATH</c>, and opens a node's dashboard.</summary>
-    public static async Task<Browser> OpenAsync(TestNode node)
+    /// <param name="certificate">The path of a client certificate and its key, without <c>.crt</c> and <c>.key</c>; null for a node without TLS.</param>
+    public static async Task<Browser> OpenAsync(TestNode node, string? certificate = null)
     {
+        string origin = $"{(certificate is null ? "http" : "https")}://127.0.0.1:{node.ClientPort}";
         Requires.Programs("chromium");
         IPlaywright playwright = await Playwright.CreateAsync();
         IBrowser chromium = await playwright.Chromium.LaunchAsync(new()
         {
             ExecutablePath = Environment.GetEnvironmentVariable("PATH")!.Split(':').Select(directory => Path.Combine(directory, "chromium")).First(File.Exists),
         });
-        IBrowserContext context = await chromium.NewContextAsync(new() { ViewportSize = new() { Width = 1280, Height = 900 } });
+        IBrowserContext context = await chromium.NewContextAsync(new()
+        {
+            ViewportSize = new() { Width = 1280, Height = 900 },
+            IgnoreHTTPSErrors = true,
+            ClientCertificates = certificate is null ? null : [new() { Origin = origin, CertPath = certificate + ".crt", KeyPath = certificate + ".key" }],
+        });
         context.SetDefaultTimeout((float)Eventually.Deadline.TotalMilliseconds / 2);
         Assertions.SetDefaultExpectTimeout((float)Eventually.Deadline.TotalMilliseconds / 2);
         Browser browser = new(playwright, chromium, await context.NewPageAsync());
         browser.Page.PageError += (_, error) => browser._errors.Enqueue(error);
-        browser.Page.Request += (_, request) => browser.FailIf(!request.Url.Contains(node.ClientAddress, StringComparison.Ordinal), request.Url);
+        browser.Page.Request += (_, request) => browser.FailIf(!request.Url.Contains(origin, StringComparison.Ordinal), request.Url);
         browser.Page.Console += (_, line) =>
             browser.FailIf(line.Type == "error" && !line.Text.StartsWith("Failed to load resource", StringComparison.Ordinal), line.Text);
-        await browser.Page.GotoAsync(node.ClientAddress + "/ui");
+        await browser.Page.GotoAsync(origin + "/ui");
         return browser;
     }
 
@@ -43,6 +50,11 @@ internal sealed class Browser(IPlaywright playwright, IBrowser chromium, IPage p
     public ILocator Field(string label) => page.GetByLabel(label, new() { Exact = true }).And(page.Locator("input, textarea"));
 
     public Task FollowAsync(string link) => page.GetByRole(AriaRole.Link, new() { Name = link }).First.ClickAsync();
+
+    /// <summary>Tells the page that its tab is in the background, or in front again. Headless Chromium never does that by itself.</summary>
+    public Task SetHiddenAsync(bool isHidden) => page.EvaluateAsync(
+        "value => { Object.defineProperty(document, 'hidden', { value, configurable: true }); document.dispatchEvent(new Event('visibilitychange')); }",
+        isHidden);
 
     /// <summary>Checks the page with axe, and that it does not scroll sideways: in light, in dark and on a phone.</summary>
     /// <param name="name">The name of the screenshots, which are saved if the variable <c>SCREENSHOTS</c> names a directory.</param>

@@ -83,6 +83,14 @@ public sealed class BrowserTests
         await browser.Button("Heal").ClickAsync();
         await Expect(browser.Card("Voters")).ToContainTextAsync("3 of 3 healthy");
 
+        // A member with a slow disk still responds to the leader.
+        TestNode slow = (await cluster.FollowersAsync())[0];
+        await SendAsync(slow, "POST /v1/faults", """{"stallLogMs":5000}""");
+        await cluster.HoldsAsync("the page shows the lag", async () => await cluster.PutAsync(await cluster.LeaderAsync(), "a", "1") is not null
+            && (await browser.Card("Topology").GetByLabel($"{slow.Name}, follower, lagging").CountAsync()) == 1);
+        await browser.Button("Heal").ClickAsync();
+        await Expect(browser.Card("Replication")).ToContainTextAsync("In sync");
+
         await cluster.RemoveAsync(await cluster.JoinAsync("n4"));
         await Expect(browser.Card("Timeline")).ToContainTextAsync(new Regex("n4 was removed.*n4 became a voter.*n4 joined as a learner"));
     }
@@ -130,7 +138,13 @@ public sealed class BrowserTests
         await browser.Button("Watch").ClickAsync();
         await Expect(browser.Card("Live changes")).ToContainTextAsync("Waiting for changes");
 
+        // A hidden tab frees its connection, and misses no change.
+        bool isWatchClosed = false;
+        browser.Page.RequestFailed += (_, request) => isWatchClosed |= request.Url.Contains("/v1/watch", StringComparison.Ordinal);
+        await browser.SetHiddenAsync(true);
+        await cluster.HoldsAsync("the watch is closed", () => Task.FromResult(isWatchClosed));
         await cluster.PutAsync(node, Markup, Markup);
+        await browser.SetHiddenAsync(false);
         await browser.Card("Live changes").GetByRole(AriaRole.Link, new() { Name = Markup }).ClickAsync();
         await Expect(browser.Card("Key").Locator("pre")).ToHaveTextAsync(Markup);
         await Expect(browser.Page.Locator("main img")).ToHaveCountAsync(0);
@@ -195,29 +209,81 @@ public sealed class BrowserTests
         await Expect(browser.Card("Key").Locator("pre")).ToHaveTextAsync("visible");
         await Expect(browser.Page.GetByText("This data may be stale.")).ToBeVisibleAsync();
 
+        node.Pause();
+        await Expect(browser.Page.GetByRole(AriaRole.Alert)).ToContainTextAsync("The node has not responded for 5 seconds. This page is out of date");
         node.Kill();
-        await Expect(browser.Page.GetByRole(AriaRole.Alert)).ToContainTextAsync("This page is out of date");
+        await Expect(browser.Page.GetByRole(AriaRole.Alert)).ToContainTextAsync("The node does not respond. This page is out of date");
     }
 
     [Fact]
-    public async Task Backups_FailingTarget_AreListedAndRaiseAnAlarm()
+    public async Task Cluster_RequiresClientCertificates_ShowsEveryMemberOrSaysWhyNot()
     {
-        using TestCluster cluster = await TestCluster.StartAsync(1);
-        await using Browser browser = await Browser.OpenAsync(cluster.Nodes[0]);
-        await browser.Page.RouteAsync("**/v1/backups", route => route.FulfillAsync(new()
-        {
-            Body = """
-                {"target":"s3://bucket/prod","intervalMs":3600000,"lastSuccess":"2026-01-02T03:04:05Z","lastError":"The bucket is full.","archivedRevision":41,
-                 "backups":[{"name":"first.snap","time":"2026-01-02T03:04:05Z","revision":40,"bytes":2048}]}
-                """,
-        }));
+        using TestCluster cluster = new(3, "--request-timeout", "2s");
+        string certs = Path.Combine(cluster.Directory, "certs");
+        await Programs.RunAsync([.. Programs.Kvctl, "tls", "init", certs, "n1", "n2", "n3"]);
+        await Programs.RunAsync([.. Programs.Kvctl, "tls", "client", certs, "ada"]);
+        using ServerProcess n1 = Start(cluster.Nodes[0]), n2 = Start(cluster.Nodes[1]), n3 = Start(cluster.Nodes[2]);
+        await KvctlAsync("user", "add", "ada", "--role", "root");
+        await using Browser browser = await Browser.OpenAsync(cluster.Nodes[0], $"{certs}/ada");
+        ILocator membersWithDetails = browser.Card("Members").GetByText("MiB");
+        await Expect(membersWithDetails).ToHaveCountAsync(3);
+
+        await KvctlAsync("auth", "enable");
+        await Expect(browser.Page.GetByRole(AriaRole.Status)).ToContainTextAsync("No details of n2, n3. n1 cannot pass your certificate on.");
+        await Expect(browser.Card("Voters")).ToContainTextAsync("3 of 3 healthy");
+        await browser.CheckLooksAsync("certificate");
+        await browser.Button("Log in").ClickAsync();
+        await LogInAsync(browser, "ada", "long and secret");
+        await Expect(membersWithDetails).ToHaveCountAsync(3);
+
+        // The page must not call members dead that it could not ask.
+        await browser.Button("Log out").ClickAsync();
+        await browser.Page.ReloadAsync();
+        n2.Kill();
+        n3.Kill();
+        await Expect(browser.Card("Voters")).ToContainTextAsync("Unknown");
+        await Expect(browser.Card("Alarms")).ToHaveTextAsync(new Regex("^n1 has no leader[.][^.]*[.]$"));
+
+        ServerProcess Start(TestNode node) => ServerProcess.Start(
+        [
+            .. node.Arguments.Select(argument => argument.Replace("http:", "https:", StringComparison.Ordinal)),
+            $"--tls-cert={certs}/{node.Name}.crt", $"--tls-key={certs}/{node.Name}.key", $"--tls-client-ca={certs}/ca.crt", "--tls-client-auth=required",
+            $"--peer-tls-cert={certs}/{node.Name}-peer.crt", $"--peer-tls-key={certs}/{node.Name}-peer.key", $"--peer-tls-ca={certs}/ca.crt",
+        ]);
+
+        Task KvctlAsync(params string[] arguments) => Eventually.HoldsAsync(string.Join(' ', arguments), async () => (await Programs.TryRunAsync(
+        [
+            "env", "KVCTL_NEW_PASSWORD=long and secret", .. Programs.Kvctl, .. arguments, $"--endpoints=https://127.0.0.1:{cluster.Nodes[0].ClientPort}",
+            $"--cacert={certs}/ca.crt", $"--cert={certs}/ada.crt", $"--key={certs}/ada.key",
+        ])).Code == 0, () => n1.Output);
+    }
+
+    [Fact]
+    public async Task Backups_ThroughAFollower_AreListedAndAFailingTargetRaisesAnAlarm()
+    {
+        using TestCluster cluster = new(3, "--backup-archive-interval", "200ms");
+        string target = Path.Combine(cluster.Directory, "backups");
+        cluster.Nodes.ToList().ForEach(node => node.Start(["env", $"RAFTSTORE_BACKUP_TO={target}"]));
+        await cluster.AllReadyAsync();
+        TestNode follower = (await cluster.FollowersAsync())[0];
+        await using Browser browser = await Browser.OpenAsync(follower);
 
         await browser.FollowAsync("Backups");
+        await Expect(browser.Card("Backups").Locator("tbody tr").First).ToContainTextAsync(new Regex(@"[.]snap.* ago.*\d (Ki)?B"));
+        await Expect(browser.Card("Schedule")).ToContainTextAsync($"Every 1 h{target}");
+        await Expect(browser.Card("Archived up to")).ToContainTextAsync($"Revision {(await cluster.PutAsync(follower, "a", "1")).Revision}");
+        await Expect(browser.Page.GetByText("No alarms.")).ToBeVisibleAsync();
 
-        await Expect(browser.Card("Alarms")).ToContainTextAsync("Backups fail. The bucket is full.");
-        await Expect(browser.Card("Backups").Locator("tbody tr")).ToContainTextAsync(new Regex("first.snap.*40.*2 KiB"));
-        await Expect(browser.Card("Schedule")).ToContainTextAsync("Every 1 h");
+        // Even root cannot write below a file.
+        Directory.Move(target, target + ".away");
+        await File.WriteAllTextAsync(target, "");
+        await cluster.PutAsync(follower, "a", "2");
+        await Expect(browser.Card("Alarms")).ToContainTextAsync(new Regex($"Backups fail[.] On {follower.Name}: cannot .*{Regex.Escape(target)}"));
         await browser.CheckLooksAsync("backups");
+
+        File.Delete(target);
+        Directory.Move(target + ".away", target);
+        await Expect(browser.Page.GetByText("No alarms.")).ToBeVisibleAsync();
     }
 
     private static async Task LogInAsync(Browser browser, string user, string password)

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Http.Json;
+using System.Security.Cryptography.X509Certificates;
 using System.Text.Json.Nodes;
 using System.Text.RegularExpressions;
 using RaftStore.Cluster.Settings;
@@ -60,23 +61,24 @@ public sealed partial class DashboardTests(OneNode node)
     public async Task Proxy_AnythingButAMembersOwnEndpoints_IsRefused(string method, string target, string type) =>
         await ProblemAssert.IsAsync(ProblemType.All.Single(known => known.Name == type), await node.SendAsync(new HttpMethod(method), target));
 
-    [Fact]
-    public async Task Proxy_WithTlsAndUsers_HasOnlyTheCallersPermissions()
+    [Theory]
+    [InlineData("optional")]
+    [InlineData("required")]
+    public async Task Proxy_WithTlsAndUsers_HasOnlyTheCallersPermissions(string clientAuth)
     {
         using TestAuthority authority = new();
-        TlsPaths tls = authority.Issue("node", "127.0.0.1");
-        await using TestServer server = TestServer.Start(
-            ("name", "127.0.0.1"), ("listen", "https://127.0.0.1:0"), ("tls-cert", tls.Certificate), ("tls-key", tls.Key), ("enable-fault-injection", "true"),
-            ("peer-tls-cert", tls.Certificate), ("peer-tls-key", tls.Key), ("peer-tls-ca", authority.AuthorityPath));
-        using HttpClient client = new(new SocketsHttpHandler { SslOptions = { CertificateChainPolicy = authority.Policy } });
-        client.BaseAddress = server.BaseAddress;
-        await TestServer.UntilAsync(async () => (await client.GetAsync("/readyz")).IsSuccessStatusCode, "the node is ready");
+        await using TestServer server = StartWithTls(authority, authority, clientAuth);
+        using HttpClient client = await ConnectAsync(server, authority, "ada");
+        (await client.GetAsync("/ui/proxy/1/v1/status")).EnsureSuccessStatusCode();
+
+        // The node's own certificate names a user who may do everything.
+        (await client.PutAsJsonAsync("/v1/auth/users/127.0.0.1", new { password = "p", roles = new[] { "root" } })).EnsureSuccessStatusCode();
         await client.PutAsJsonAsync("/v1/auth/users/root", new { password = "p", roles = new[] { "root" } });
         await client.PutAsJsonAsync("/v1/auth/users/ada", new { password = "p" });
         (await client.PostAsync("/v1/auth/enable", null)).EnsureSuccessStatusCode();
 
         client.DefaultRequestHeaders.Add("X-Requested-With", "dashboard");
-        using HttpResponseMessage anonymous = await client.GetAsync("/ui/proxy/1/v1/status");
+        using HttpResponseMessage byCertificate = await client.PostAsJsonAsync("/ui/proxy/1/v1/faults", new { tickFactor = 2 });
         client.DefaultRequestHeaders.Authorization = new("Basic", Convert.ToBase64String("ada:p"u8));
         using HttpResponseMessage forbidden = await client.PostAsJsonAsync("/ui/proxy/1/v1/faults", new { tickFactor = 2 });
         client.DefaultRequestHeaders.Authorization = new("Basic", Convert.ToBase64String("root:p"u8));
@@ -84,7 +86,8 @@ public sealed partial class DashboardTests(OneNode node)
         JsonNode faults = JsonNode.Parse(await client.GetStringAsync("/v1/faults"))!;
 
         // With a Basic challenge, the browser would cover the login form with its own dialog.
-        Assert.Equal((HttpStatusCode.Unauthorized, "Bearer"), (anonymous.StatusCode, Assert.Single(anonymous.Headers.WwwAuthenticate).Scheme));
+        Assert.Equal((HttpStatusCode.Unauthorized, "Bearer"), (byCertificate.StatusCode, Assert.Single(byCertificate.Headers.WwwAuthenticate).Scheme));
+        Assert.Contains("cannot pass your certificate on", await byCertificate.Content.ReadAsStringAsync(), StringComparison.Ordinal);
         Assert.Equal((HttpStatusCode.Forbidden, HttpStatusCode.OK), (forbidden.StatusCode, allowed.StatusCode));
         Assert.Equal((1, 1), ((int)faults["stallLogMs"]!, (int)faults["tickFactor"]!));
     }
@@ -97,6 +100,39 @@ public sealed partial class DashboardTests(OneNode node)
         string detail = await ProblemAssert.IsAsync(ProblemType.MemberUnreachable, await server.Client.GetAsync("/ui/proxy/1/v1/status"));
 
         Assert.Contains("Check --advertise of lost", detail, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public async Task Proxy_MembersCertificateFromAnotherCa_SaysWhatToChange()
+    {
+        using TestAuthority forClients = new("clients"), forPeers = new("peers");
+        await using TestServer server = StartWithTls(forClients, forPeers, "optional");
+        using HttpClient client = await ConnectAsync(server, forClients, "ada");
+
+        string detail = await ProblemAssert.IsAsync(ProblemType.Forbidden, await client.GetAsync("/ui/proxy/1/v1/status"));
+
+        Assert.Contains("a CA in --peer-tls-ca", detail, StringComparison.Ordinal);
+    }
+
+    private static TestServer StartWithTls(TestAuthority forClients, TestAuthority forPeers, string clientAuth)
+    {
+        (TlsPaths tls, TlsPaths peer) = (forClients.Issue("node", "127.0.0.1"), forPeers.Issue("peer", "127.0.0.1"));
+        return TestServer.Start(
+            ("name", "127.0.0.1"), ("listen", "https://127.0.0.1:0"), ("enable-fault-injection", "true"),
+            ("tls-cert", tls.Certificate), ("tls-key", tls.Key), ("tls-client-ca", forClients.AuthorityPath), ("tls-client-auth", clientAuth),
+            ("peer-tls-cert", peer.Certificate), ("peer-tls-key", peer.Key), ("peer-tls-ca", forPeers.AuthorityPath));
+    }
+
+    /// <summary>Returns a client with a certificate for this user, once the node is ready.</summary>
+    private static async Task<HttpClient> ConnectAsync(TestServer server, TestAuthority authority, string user)
+    {
+        TlsPaths own = authority.Issue(user, user);
+        SocketsHttpHandler handler = new();
+        handler.SslOptions.CertificateChainPolicy = authority.Policy;
+        handler.SslOptions.ClientCertificates = [X509Certificate2.CreateFromPemFile(own.Certificate, own.Key)];
+        HttpClient client = new(handler) { BaseAddress = server.BaseAddress };
+        await TestServer.UntilAsync(async () => (await client.GetAsync("/readyz")).IsSuccessStatusCode, "the node is ready");
+        return client;
     }
 
     /// <summary>The files that a page or a module loads.</summary>

@@ -59,12 +59,18 @@ export const writeKey = (key, bytes, base) => request('v1/kv', {
   body: bytes,
 });
 
-/** Watches until the signal aborts, and resumes after a broken connection. EventSource cannot do this, because it cannot send a token. */
+/** Watches until the signal aborts, and resumes after a broken connection. EventSource cannot do this, because it cannot send a token.
+ * A hidden tab closes its connection: over HTTP/1.1, all tabs share six connections, so six watches would block every other request. */
 export async function watch(query, signal, onEvents, onError) {
   let lastId = null;
-  while (!signal.aborted) {
+  for (; !signal.aborted; await sleep(document.hidden ? 250 : 2000)) {
+    if (document.hidden) continue;
+    const attempt = new AbortController();
+    const ended = AbortSignal.any([signal, attempt.signal]);
+    document.addEventListener('visibilitychange', () => attempt.abort(), { signal: ended });
     try {
-      const response = await request('v1/watch', { query: { ...query, keys_only: true }, headers: lastId ? { 'Last-Event-ID': lastId } : {}, signal });
+      const headers = lastId ? { 'Last-Event-ID': lastId } : {};
+      const response = await request('v1/watch', { query: { ...query, keys_only: true }, headers, signal: ended });
       const reader = response.body.pipeThrough(new TextDecoderStream()).getReader();
       let rest = '';
       for (let chunk; !(chunk = await reader.read()).done;) {
@@ -75,11 +81,11 @@ export async function watch(query, signal, onEvents, onError) {
         onEvents(data.flatMap(one => one.events ?? []));
       }
     } catch (error) {
-      if (signal.aborted) return;
+      if (ended.aborted) continue;
       lastId = error.type === 'compacted' ? null : lastId;
       onError?.(error);
     }
-    await sleep(2000);
+    attempt.abort();
   }
 }
 

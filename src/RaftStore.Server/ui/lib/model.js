@@ -22,7 +22,8 @@ export function describeCluster(monitor) {
 }
 
 function describeMember(member, { cluster, earlierCommitIndex }, hasLeader) {
-  const { status, healthy } = member;
+  const { status, healthy, error } = member;
+  const isHidden = error?.status === 401 || error?.status === 403;
   const isVoter = member.role === 'voter';
   const ownRole = status?.role === 'leader' ? 'old leader' : status?.role;
   const role = !isVoter ? 'learner' : healthy ? (member.name === cluster.leader ? 'leader' : 'follower') : ownRole ?? 'voter';
@@ -33,8 +34,8 @@ function describeMember(member, { cluster, earlierCommitIndex }, hasLeader) {
   const lag = !hasLeader || position == null ? null : isBehind || !healthy ? Math.max(0, cluster.commitIndex - position) : member.lag;
   const [health, tone] = status?.phase && status.phase !== 'running' ? [status.phase, status.phase === 'quarantined' ? 'bad' : 'warn']
     : healthy ? (isBehind ? ['lagging', 'warn'] : ['healthy', 'good'])
-    : !status ? ['unreachable', 'bad'] : hasLeader ? ['cut off', 'bad'] : ['no leader', 'warn'];
-  return { ...member, isVoter, role, lag, isBehind, health, tone };
+    : isHidden && !hasLeader ? ['unknown', 'warn'] : !status ? ['unreachable', 'bad'] : hasLeader ? ['cut off', 'bad'] : ['no leader', 'warn'];
+  return { ...member, isVoter, isHidden, role, lag, isBehind, health, tone };
 }
 
 function linkState(a, b, leader) {
@@ -65,12 +66,14 @@ function findAlarms(members, leader, links, { self, backups }) {
   const alarms = [];
   const raise = (condition, tone, title, advice) => condition && alarms.push({ tone, title, advice });
   const voters = members.filter(member => member.isVoter);
-  raise(!leader, 'bad', 'No leader', `Writes fail until ${Math.floor(voters.length / 2) + 1} of the ${voters.length} voters can reach each other.`);
+  const title = voters.some(member => member.isHidden) ? `${self.name} has no leader` : 'No leader';
+  raise(!leader, 'bad', title, `Writes fail until ${Math.floor(voters.length / 2) + 1} of the ${voters.length} voters can reach each other.`);
   raise(self.quota?.readOnly, 'bad', 'The store is read-only', 'The setting readOnly refuses every put.');
   raise(self.quota?.alarm && !self.quota.readOnly, 'bad', 'The store is nearly full', `Delete keys, or raise the quota of ${size(self.quota?.limitBytes)}.`);
   for (const { name, status, health, lag, lastContactMs, hasLogSpace, hasMemory, error } of members) {
     const silence = lastContactMs == null ? 'The leader has never heard from it.' : `The leader last heard from it ${duration(lastContactMs)} ago.`;
-    raise(health === 'unreachable' && (leader || error), 'bad', `${name} is unreachable`, leader ? `${silence} Check its process.` : error?.message);
+    raise(health === 'unreachable' && (leader || error), 'bad', `${name} is unreachable`,
+      leader ? `${silence} Check its process and the network.` : error?.message);
     raise(health === 'cut off', 'bad', `${name} is cut off`, `${silence} Its process runs, so check the network.`);
     raise(health === 'lagging', 'warn', `${name} lags by ${count(lag, 'entry', 'entries')}`, 'Check its disk and its network.');
     raise(health === 'quarantined', 'bad', `${name} is quarantined`, `Its state differs from the others'. Run: kvctl member repair ${name}`);
@@ -86,7 +89,7 @@ function findAlarms(members, leader, links, { self, backups }) {
   }
 
   const { target, lastError, lastSuccess, intervalMs } = backups.data ?? {};
-  raise(target && lastError, 'bad', 'Backups fail', lastError);
+  raise(target && lastError, 'bad', 'Backups fail', `On ${self.name}: ${lastError}.`);
   raise(target && !lastError && Date.now() - Date.parse(lastSuccess) > 2 * intervalMs, 'warn', 'A backup is overdue',
     `The last one is from ${time(lastSuccess)}.`);
   return alarms;

@@ -5,6 +5,9 @@ import { parseMetrics, ratesBetween } from './metrics.js';
 
 const PAUSE_MS = 1000;
 
+/** A frozen node keeps its connections open. Its last response must not stay on the screen as if it were current. */
+const SILENCE_MS = 5000;
+
 /** Ten minutes of plots. */
 const MAX_SAMPLES = 300;
 
@@ -30,10 +33,12 @@ export class Monitor {
     this.onChange = onChange;
     this.signal = signal;
     repeat(round => this.#pollCluster(round), PAUSE_MS, signal);
-    this.pollBackups = async () => {
-      this.backups = await get('v1/backups').then(data => ({ data }), error => ({ error }));
-    };
-    repeat(this.pollBackups, 30_000, signal);
+    repeat(() => this.pollBackups(), 30_000, signal);
+  }
+
+  async pollBackups() {
+    this.backups = await get('v1/backups').then(data => ({ data }), error => ({ error }));
+    if (this.cluster) this.onChange();
   }
 
   /** The path of a member's own endpoint. */
@@ -49,6 +54,10 @@ export class Monitor {
   }
 
   async #pollCluster(round) {
+    const silence = setTimeout(() => {
+      this.error ??= new Error(`The node has not responded for ${SILENCE_MS / 1000} seconds.`);
+      this.onChange();
+    }, SILENCE_MS);
     try {
       this.self = await get('v1/status');
       if (this.self.id) this.#follow(await this.#describeCluster());
@@ -56,6 +65,7 @@ export class Monitor {
     } catch (error) {
       this.error = error;
     }
+    clearTimeout(silence);
     if (round % 2 === 0 && this.cluster) this.#sample();
     this.onChange();
   }

@@ -1,13 +1,14 @@
-import { html, useEffect } from '../lib/preact.js';
+import { html } from '../lib/preact.js';
 import { duration, size, time } from '../lib/format.js';
+import { repeat, useTask } from '../lib/hooks.js';
 import { Alarms, Card, Empty, Loaded, Table, Tile } from './components.js';
 
 const ago = when => `${duration(Date.now() - Date.parse(when))} ago`;
 
 export function Backups({ model: { alarms }, monitor }) {
-  useEffect(() => void monitor.pollBackups().then(monitor.onChange), []);
+  useTask(signal => repeat(() => monitor.pollBackups(), 5000, signal), []);
   const { data } = monitor.backups;
-  const backups = (data?.backups ?? []).toSorted((a, b) => Date.parse(b.time) - Date.parse(a.time));
+  const backups = data?.backups ?? [];
   return html`
     ${alarms.length > 0 ? html`<${Alarms} alarms=${alarms} />` : html`<p class="notice good"><b>No alarms.</b> Nothing needs your attention.</p>`}
     ${data?.target && html`

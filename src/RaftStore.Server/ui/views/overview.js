@@ -30,6 +30,7 @@ const Leader = ({ leader, election, term }) => html`
 
 function Quorum({ members, leader }) {
   const voters = members.filter(member => member.isVoter);
+  if (!leader && voters.some(member => member.isHidden)) return html`<${Tile} label="Voters" value="Unknown" tone="bad">This node has no quorum<//>`;
   const up = voters.filter(member => leader ? member.healthy : member.status).length;
   const spare = up - Math.floor(voters.length / 2) - 1;
   return html`
@@ -73,5 +74,4 @@ const Members = ({ members, self }) => html`
         (status?.version ?? member.version ?? '–').split('+')[0],
         html`<span class="muted">${member.client}</span>`,
       ])} />
-    ${members.filter(member => member.healthy && member.error).map(member => html`<p class="muted">No details of ${member.name}: ${member.error.message}</p>`)}
   <//>`;

@@ -1,5 +1,5 @@
 using System.Net.Http.Headers;
-using System.Security.Cryptography.X509Certificates;
+using System.Security.Authentication;
 using RaftStore.Cluster.Tls;
 using RaftStore.Server.Connections;
 using RaftStore.Server.Middleware;
@@ -8,8 +8,9 @@ namespace RaftStore.Server.Api.Http.Dashboard;
 
 /// <summary><c>/ui/proxy/MEMBER/PATH</c>: forwards a request about one member to that member's client URL, so that the browser needs to reach only one node.
 /// Injected faults do not affect this route. Thread-safe.</summary>
-/// <remarks>The proxy has no permissions of its own. It passes on the caller's <c>Authorization</c> header, and never presents a certificate.</remarks>
-internal sealed class MemberProxy(NodeService node, BodyReader bodies, CommonHeaders common, ServerSettings settings) : IDisposable
+/// <remarks>The proxy has no permissions of its own. It passes on the caller's <c>Authorization</c> header. It presents this node's peer certificate
+/// only if clients need a certificate to connect at all.</remarks>
+internal sealed class MemberProxy(NodeService node, Permissions permissions, BodyReader bodies, CommonHeaders common, ServerSettings settings) : IDisposable
 {
     private const string Prefix = "/ui/proxy/";
 
@@ -24,7 +25,7 @@ internal sealed class MemberProxy(NodeService node, BodyReader bodies, CommonHea
 
     private readonly Lock _gate = new();
     private HttpClient? _client;
-    private X509Certificate2Collection? _authorities;
+    private TlsCredentials? _certificates;
 
     /// <summary>Forwards a request, and responds with the member's status code and body.</summary>
     public async ValueTask<Problem?> ForwardAsync(HttpContext context, ApiRequest request)
@@ -48,6 +49,13 @@ internal sealed class MemberProxy(NodeService node, BodyReader bodies, CommonHea
             return Unreachable($"{member.Name} has not published a usable client URL. Check its --advertise.");
         }
 
+        // Without the caller's credentials, the member would grant the permissions of the user that this node's certificate names.
+        string? credentials = context.Request.Headers.Authorization is [{ Length: > 0 } given] ? given : null;
+        if (credentials is null && settings.Tls is not null && (permissions.Rules is not { IsEnabled: false } || permissions.CheckCaughtUp() is not null))
+        {
+            return new Problem(ProblemType.Unauthenticated, $"{settings.Name} cannot pass your certificate on. Log in with a password or a token.");
+        }
+
         using BodyBuffer body = bodies.NewBuffer();
         if ((QueryReader.ParseFlag(request.Target, known: null, out _) ?? SlowClientLimiter.Check(context)
             ?? (HttpMethods.IsPost(method) ? await bodies.ReadJsonAsync(context, request.Policy, body) : null)) is { } refused)
@@ -59,7 +67,7 @@ internal sealed class MemberProxy(NodeService node, BodyReader bodies, CommonHea
         forwarded.Content = HttpMethods.IsPost(method)
             ? new ByteArrayContent(body.Bytes.ToArray()) { Headers = { ContentType = new MediaTypeHeaderValue(MediaTypes.Json) } } : null;
         forwarded.Headers.Add(CommonHeaders.ClusterHeader, common.ClusterText);
-        if (context.Request.Headers.Authorization is [{ } credentials])
+        if (credentials is not null)
         {
             forwarded.Headers.TryAddWithoutValidation("Authorization", credentials);
         }
@@ -92,6 +100,11 @@ internal sealed class MemberProxy(NodeService node, BodyReader bodies, CommonHea
                 await response.Content.ReadAsByteArrayAsync(context.RequestAborted));
             return null;
         }
+        catch (HttpRequestException failure) when (failure.InnerException is AuthenticationException)
+        {
+            return new Problem(ProblemType.Forbidden, $"{settings.Name} has no TLS connection to {address}: {failure.GetBaseException().Message.TrimEnd('.')}. "
+                + $"The --tls-cert of {name} must cover that host, and come from a CA in --peer-tls-ca.");
+        }
         catch (Exception failure) when (failure is HttpRequestException or OperationCanceledException or ObjectDisposedException)
         {
             string reason = failure is HttpRequestException ? failure.GetBaseException().Message.TrimEnd('.') : "timeout";
@@ -99,13 +112,13 @@ internal sealed class MemberProxy(NodeService node, BodyReader bodies, CommonHea
         }
     }
 
-    /// <summary>Trusts the CAs of <c>--peer-tls-ca</c>, as <c>--join</c> does, or else those of the system. New CAs get a new client.</summary>
+    /// <summary>Trusts the CAs of <c>--peer-tls-ca</c>, as <c>--join</c> does, or else those of the system. Renewed files get a new client.</summary>
     private HttpClient CurrentClient()
     {
-        X509Certificate2Collection? authorities = node.PeerCertificates?.Current.Authorities;
+        TlsCredentials? certificates = node.PeerCertificates?.Current;
         lock (_gate)
         {
-            if (_client is null || authorities != _authorities)
+            if (_client is null || !ReferenceEquals(certificates, _certificates))
             {
                 SocketsHttpHandler handler = new()
                 {
@@ -115,13 +128,14 @@ internal sealed class MemberProxy(NodeService node, BodyReader bodies, CommonHea
                     ConnectTimeout = Timeout,
                     MaxConnectionsPerServer = MaxConnections,
                 };
-                if (authorities is not null)
+                if (certificates is not null)
                 {
-                    handler.SslOptions.Trust(authorities);
+                    handler.SslOptions.Trust(certificates.Authorities!);
+                    handler.SslOptions.ClientCertificateContext = settings.RequiresClientCertificates ? certificates.Certificate : null;
                 }
 
                 _client?.Dispose();
-                (_client, _authorities) = (new HttpClient(handler) { Timeout = Timeout, MaxResponseContentBufferSize = MaxResponseBytes }, authorities);
+                (_client, _certificates) = (new HttpClient(handler) { Timeout = Timeout, MaxResponseContentBufferSize = MaxResponseBytes }, certificates);
             }
 
             return _client;
