@@ -34,6 +34,7 @@ public sealed class DoctorTests : IDisposable
 
         Assert.Contains("raftstore_store_keys", alone["raftstore-debug/members/1-n1/metrics.txt"], StringComparison.Ordinal);
         Assert.Contains("quotaBytes", alone["raftstore-debug/members/1-n1/settings.json"], StringComparison.Ordinal);
+        Assert.Contains("leader-elected", alone["raftstore-debug/members/1-n1/events.json"], StringComparison.Ordinal);
         byte[] bytes = Encoding.UTF8.GetBytes(Planted);
         Assert.All([Planted, Convert.ToBase64String(bytes), Convert.ToHexString(bytes), token],
             secret => Assert.All(healthy.Concat(alone), file => Assert.DoesNotContain(secret, file.Key + file.Value, StringComparison.OrdinalIgnoreCase)));

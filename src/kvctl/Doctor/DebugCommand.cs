@@ -85,6 +85,8 @@ internal static class DebugCommand
         [
             Part.Of($"{folder}/status.json", new(node.Status, Status: 200), ApiJson.Default.NodeStatus),
             Part.Of($"{folder}/backups.json", node.Backups, ApiJson.Default.BackupStatus),
+            Part.Of($"{folder}/events.json", await reader.GetAsync(node.Endpoint, "/v1/events", ApiJson.Default.ClusterEventList, cancellationToken),
+                ApiJson.Default.ClusterEventList),
             new($"{folder}/settings.json", await reader.GetAsync(node.Endpoint, "/v1/cluster/settings?consistency=stale", cancellationToken)),
             new($"{folder}/metrics.txt", await reader.GetAsync(node.Endpoint, "/metrics", cancellationToken)),
         ];
