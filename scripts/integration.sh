@@ -66,7 +66,7 @@ unpack_unstable() {
   hash -r
 }
 
-if ! has_current_etcd; then
+if [[ $* =~ Differential|Helm|Kubernetes|Pods ]] && ! has_current_etcd; then
   say "Installing etcd …"
   { unpack_unstable "$tools/etcd" etcd-server etcd-client && has_current_etcd; } ||
     die 1 "Install etcd 3.5 or later (https://etcd.io/docs/latest/install/), and put it on the PATH."
@@ -149,6 +149,6 @@ fi
 
 say "Building …"
 with_build_lock dotnet_build tests/RaftStore.Integration -c Release >&2
-etcd --version | sed -n 1p
+! has_current_etcd || etcd --version | sed -n 1p
 exec dotnet test tests/RaftStore.Integration/bin/Release/net10.0/RaftStore.Integration.dll --nologo --filter "${filter#|}" \
   --logger "console;verbosity=detailed"

@@ -89,7 +89,7 @@ allowedHosts: []
 extraArgs: []
 extraEnv: []
 
-# An existing service account, for example one with an IAM role for backups.
+# An existing service account. Backups cannot use its IAM role (IRSA): see docs/backups.md.
 serviceAccountName: ""
 podAnnotations: {}
 podLabels: {}

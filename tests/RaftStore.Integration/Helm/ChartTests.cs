@@ -8,19 +8,37 @@ public sealed class ChartTests : IAsyncDisposable
 {
     private const string Chart = "deploy/helm/raftstore";
 
-    // The API server needs a definition to accept a service monitor. This one accepts any fields.
-    private const string ServiceMonitors = """
+    // The API server needs definitions to accept the resources of the Prometheus operator. These accept any fields.
+    private const string PrometheusOperator = """
+        for kind in ServiceMonitor PrometheusRule; do
+        plural=$(echo ${kind}s | tr A-Z a-z)
         kubectl create -f - <<END
         apiVersion: apiextensions.k8s.io/v1
         kind: CustomResourceDefinition
-        metadata: {name: servicemonitors.monitoring.coreos.com}
+        metadata: {name: $plural.monitoring.coreos.com}
         spec:
           group: monitoring.coreos.com
           scope: Namespaced
-          names: {kind: ServiceMonitor, plural: servicemonitors}
+          names: {kind: $kind, plural: $plural}
           versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]
         END
+        done
         kubectl wait --for=condition=Established crd --all
+        """;
+
+    private const string BackupValues = """
+        kubectl create secret generic backup-key --from-literal=key=$(openssl rand -hex 32)
+        kubectl create -f - <<END
+        apiVersion: v1
+        kind: PersistentVolumeClaim
+        metadata: {name: backups}
+        spec: {accessModes: [ReadWriteMany], resources: {requests: {storage: 1Gi}}}
+        END
+        cat >values.yaml <<END
+        insecure: true
+        backup: {to: /backups, claimName: backups, keySecret: backup-key, interval: 10m, keep: 2}
+        extraArgs: [--backup-archive-interval=200ms]
+        END
         """;
 
     private static readonly string[] Passwords = ["KVCTL_PASSWORD=long and secret", "KVCTL_NEW_PASSWORD=long and secret"];
@@ -52,13 +70,14 @@ public sealed class ChartTests : IAsyncDisposable
     public async Task Cluster_ScaledUpAndDownAndWithALostVolume_KeepsItsData(bool hasTlsAndUsers)
     {
         await _kubernetes.StartAsync();
-        await _kubernetes.RunAsync(hasTlsAndUsers ? Guide("Install with TLS") : ServiceMonitors);
+        await _kubernetes.RunAsync(hasTlsAndUsers ? Guide("Install with TLS") : PrometheusOperator);
         string notes = await UpgradeAsync(hasTlsAndUsers ? "tls.secretName=raftstore-tls" : "insecure=true,serviceMonitor.enabled=true");
         await HasVotersAsync("1 2 3");
         await KvctlAsync(0, "put", "k", "kept", "--endpoints", Regex.Match(notes, @"https?://\S+:7400").Value);
         Assert.Equal("abc", string.Concat((await GetAsync("pods", "{.items[*].spec.nodeName}")).Split(' ').Select(node => node[0]).Order()));
         await _kubernetes.RunAsync("kubectl wait pdb/raftstore --for='jsonpath={.status.disruptionsAllowed}=1'");
-        await (hasTlsAndUsers ? EnableUsersAsync() : ScrapeAsync());
+        await (hasTlsAndUsers ? OpenDashboardAsync() : ScrapeAsync());
+        await (hasTlsAndUsers ? EnableUsersAsync() : Task.CompletedTask);
 
         // Scaling restarts no other pod, and can remove the leader.
         string pods = await GetAsync("pods", "{.items[*].metadata.uid}");
@@ -130,6 +149,26 @@ public sealed class ChartTests : IAsyncDisposable
         await UpgradeAsync("replicas=5");
     }
 
+    [Fact]
+    public async Task Cluster_DestroyedAfterAMistake_IsRestoredFromEncryptedBackupsOnAVolume()
+    {
+        await _kubernetes.StartAsync();
+        await _kubernetes.RunAsync(BackupValues);
+        await UpgradeAsync("replicas=1 -f values.yaml");
+        await PrintsAsync("The last backup to /backups is", "doctor");
+        long revision = (long)JsonNode.Parse(await KvctlAsync(0, "put", "k", "kept", "-o", "json"))!["revision"]!;
+        await KvctlAsync(0, "del", "k");
+        await PrintsAsync($"a backup every 10m, archived up to revision {revision + 1}\n", "backup", "list");
+        Assert.Contains(".snap.enc-", await KvctlAsync(0, "backup", "list"), StringComparison.Ordinal);
+
+        await _kubernetes.RunAsync("helm uninstall raftstore --wait; kubectl delete pvc data-raftstore-0 --timeout=2m");
+        await _kubernetes.RunAsync($"echo 'restore: {{args: [--revision={revision}]}}' >>values.yaml\n{Guide("Restore")}");
+
+        await HasVotersAsync("1 2 3");
+        Assert.Equal("kept", await KvctlAsync(2, "get", "k"));
+        await PrintsAsync("The last backup to /backups is", "doctor");
+    }
+
     public ValueTask DisposeAsync() => _kubernetes.DisposeAsync();
 
     /// <summary>The first shell block of a section of the guide.</summary>
@@ -152,6 +191,15 @@ public sealed class ChartTests : IAsyncDisposable
         return output;
     }
 
+    /// <summary>Runs kvctl in the first pod until it prints a text.</summary>
+    private Task PrintsAsync(string text, params string[] arguments)
+    {
+        string output = "";
+        return Eventually.HoldsAsync($"kvctl prints '{text}'",
+            async () => (output = (await TryKvctlAsync(0, arguments)).Output).Contains(text, StringComparison.Ordinal),
+            () => $"{output}\n{_kubernetes.Kubelet.Logs}");
+    }
+
     /// <summary>Waits until the members have these ids, and all are healthy voters.</summary>
     private Task HasVotersAsync(string ids)
     {
@@ -172,9 +220,23 @@ public sealed class ChartTests : IAsyncDisposable
         _login = ["--user", "admin"];
     }
 
+    // Asks one pod about another, as a browser would through kubectl port-forward.
+    private async Task OpenDashboardAsync()
+    {
+        string files = _kubernetes.Network.Directory;
+        await Programs.RunAsync([.. Programs.Kvctl, "tls", "client", files, "alice"]);
+        await _kubernetes.RunAsync(Guide("The dashboard").Split('\n')[0] + " -passout pass:secret");
+        string status = await _kubernetes.Network.RunAsync(
+            "curl", "-sS", "--cacert", $"{files}/ca.crt", "--cert-type", "P12", "--cert", $"{files}/alice.p12:secret",
+            "--connect-to", $"::{await GetAsync("pod raftstore-0", "{.status.podIP}")}:", "https://localhost:7400/ui/proxy/2/v1/status");
+        Assert.Contains("\"name\":\"raftstore-1\"", status, StringComparison.Ordinal);
+    }
+
     // Finds the targets as the Prometheus operator would.
     private async Task ScrapeAsync()
     {
+        await _kubernetes.RunAsync(Guide("Monitoring"));
+        Assert.Equal("RaftStoreQuorumLost", await GetAsync("prometheusrule/raftstore", "{.spec.groups[0].rules[0].alert}"));
         JsonNode monitor = JsonNode.Parse(await GetAsync("servicemonitor/raftstore", "{.spec}"))!;
         string selector = string.Join(',', monitor["selector"]!["matchLabels"]!.AsObject().Select(label => $"{label.Key}={label.Value}"));
         string port = await GetAsync($"endpointslices -l {selector}", $"{{.items[0].ports[?(@.name==\"{monitor["endpoints"]![0]!["port"]}\")].port}}");

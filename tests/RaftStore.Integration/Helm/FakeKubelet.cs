@@ -138,7 +138,7 @@ internal sealed class FakeKubelet : IAsyncDisposable
             foreach (JsonNode init in container.Process is null ? Each(pod["spec"]!["initContainers"]) : [])
             {
                 await StartAsync(pod, init, container);
-                Assert.Equal(0, await container.Process!.ExitCodeAsync());
+                Assert.True(await container.Process!.ExitCodeAsync() == 0, container.Process.Output);
             }
 
             await StartAsync(pod, spec, container);
@@ -216,6 +216,11 @@ internal sealed class FakeKubelet : IAsyncDisposable
     {
         string path = $"{_network.Directory}/" + (volume["persistentVolumeClaim"] is { } claim
             ? UidOf(await _plane.GetAsync($"{Api}/persistentvolumeclaims/{claim["claimName"]}")) : $"{UidOf(pod)}-{volume["name"]}");
+        if (Directory.Exists(path))
+        {
+            return path;
+        }
+
         Directory.CreateDirectory(path);
         if (volume["secret"] is { } secret)
         {

@@ -44,6 +44,9 @@ internal sealed class TestKubernetes : IAsyncDisposable
             kubectl label namespace {Namespace} pod-security.kubernetes.io/enforce=restricted
             ln -s '{Repository.Root}/deploy' deploy
             """);
+
+        // The controllers run once they have created this account.
+        await _plane.HoldsAsync("the controllers run", async () => (await _plane.ListAsync($"/api/v1/namespaces/{Namespace}/serviceaccounts")).Count > 0);
         _kubelet = new FakeKubelet(_plane, _network);
     }
 
@@ -55,7 +58,12 @@ internal sealed class TestKubernetes : IAsyncDisposable
     public async Task<string> RunAsync(string script)
     {
         (int code, string output) = await TryRunAsync(script);
-        Assert.True(code == 0, $"{script}\nexited with {code}:\n{output}\n{(await TryRunAsync("kubectl get pods,pvc,jobs")).Output}\n{_kubelet?.Logs}");
+        if (code != 0)
+        {
+            string state = (await TryRunAsync("kubectl get pods,pvc,jobs,events")).Output;
+            Assert.Fail($"{script}\nexited with {code}:\n{output}\n{state}\n{_kubelet?.Logs}\n{_plane!.Logs}");
+        }
+
         return output;
     }
 

@@ -19,7 +19,8 @@ internal sealed class ControlPlane : IDisposable
     /// <summary>A configuration file for clients. The API server permits every request.</summary>
     public string Kubeconfig => $"{_directory}/controller-manager.conf";
 
-    private string Logs =>
+    /// <summary>The last lines of the API server and the controller manager.</summary>
+    public string Logs =>
         string.Join("\n\n", new[] { _apiServer, _controllers }.Select(one => string.Join('\n', (one?.Output ?? "").Split('\n').TakeLast(15))));
 
     public static async Task<ControlPlane> CreateAsync()
