@@ -134,6 +134,9 @@ public sealed class BrowserTests
         TestNode node = cluster.Nodes[0];
         await Task.WhenAll(Enumerable.Range(100, 120).Select(i => cluster.PutAsync(node, $"many/{i}", "1")));
         await using Browser browser = await Browser.OpenAsync(node);
+
+        // Small keys take much less space than their overhead, so the parts would not add up to the store's size without it.
+        await Expect(browser.Card("What fills the store")).ToContainTextAsync(new Regex(@"Other keys117 keys.*Overhead.*\d KiB"));
         await browser.FollowAsync("Keys");
         await browser.Button("Watch").ClickAsync();
         await Expect(browser.Card("Live changes")).ToContainTextAsync("Waiting for changes");

@@ -15,16 +15,18 @@ export function LargestPrefixes({ monitor, limit }) {
   const [trail, setTrail] = useState([]);
   const prefix = trail.at(-1) ?? '';
   const result = usePoll(() => read('v1/prefixes/largest', { prefix64: toBase64Url(prefix) }), 5000, [prefix]);
-  const history = monitor.self.quota?.historyBytes;
+  const { usedBytes, historyBytes: history } = monitor.self.quota ?? {};
   const rowsOf = ({ entries, keys, bytes }) => {
     const shown = entries.slice(0, limit).map(entry => ({ ...entry, key: atob(entry.key) }));
     const rest = shown.reduce((left, entry) => ({ keys: left.keys - entry.keys, bytes: left.bytes - entry.bytes }), { keys, bytes });
+    const overhead = usedBytes - history - bytes;
     const labelOf = ({ key, isPrefix }) => isPrefix ? html`<button class="plain key" onClick=${() => setTrail([...trail, key])}>${showKey(key)}</button>`
       : html`<a class="key" href=${keyLink(key)}>${showKey(key)}</a>`;
     return [
       ...shown.map(entry => ({ label: labelOf(entry), note: entry.isPrefix && count(entry.keys, 'key'), value: entry.bytes })),
       ...rest.keys > 0 ? [{ label: 'Other keys', note: count(rest.keys, 'key'), value: rest.bytes }] : [],
       ...history > 0 && !prefix ? [{ label: 'History', note: 'old versions of all keys', value: history }] : [],
+      ...overhead > 0 && !prefix ? [{ label: 'Overhead', note: 'index, leases and locks', value: overhead }] : [],
     ].map(row => ({ ...row, text: size(row.value) }));
   };
   const actions = prefix && html`<a href=${keyLink(prefix, true)}>Browse</a><button onClick=${() => setTrail(trail.slice(0, -1))}>Back</button>`;
