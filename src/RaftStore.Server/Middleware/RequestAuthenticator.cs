@@ -7,6 +7,9 @@ namespace RaftStore.Server.Middleware;
 /// <summary>Reads the credentials of an HTTP or gRPC request, and passes them to the <see cref="Authenticator"/>.</summary>
 internal sealed class RequestAuthenticator(Authenticator authenticator, Permissions permissions, ServerSettings settings)
 {
+    /// <summary>Marks a request that a member forwards for a caller. The member's certificate then grants no permissions.</summary>
+    public const string ProxiedHeader = "RaftStore-Proxied";
+
     /// <summary>The header in which etcd's clients send their token.</summary>
     private const string EtcdHeader = "token";
 
@@ -46,7 +49,8 @@ internal sealed class RequestAuthenticator(Authenticator authenticator, Permissi
                 : authenticator.IdentifyAsync(anonymous, rules, text, extendsLogin: request.Policy.IsEtcd);
         }
 
-        return new((rules is { IsEnabled: true } ? authenticator.Identify(anonymous, rules, context.Connection.ClientCertificate) : anonymous, null));
+        return new((rules is { IsEnabled: true } && !headers.ContainsKey(ProxiedHeader)
+            ? authenticator.Identify(anonymous, rules, context.Connection.ClientCertificate) : anonymous, null));
     }
 
     private static bool IsThisMachine(ConnectionInfo connection) => connection.RemoteIpAddress is not { } remote

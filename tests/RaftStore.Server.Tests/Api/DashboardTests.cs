@@ -102,6 +102,23 @@ public sealed partial class DashboardTests(OneNode node)
         Assert.Contains("Check --advertise of lost", detail, StringComparison.Ordinal);
     }
 
+    // A node that is cut off may not know that authentication is on, and may forward a request without credentials.
+    [Fact]
+    public async Task ProxiedRequest_WithTheCertificateOfRoot_IsNotAuthenticated()
+    {
+        using TestAuthority authority = new();
+        await using TestServer server = StartWithTls(authority, authority, "required");
+        using HttpClient client = await ConnectAsync(server, authority, "root");
+        await client.PutAsJsonAsync("/v1/auth/users/root", new { password = "p", roles = new[] { "root" } });
+        (await client.PostAsync("/v1/auth/enable", null)).EnsureSuccessStatusCode();
+
+        using HttpResponseMessage direct = await client.GetAsync("/v1/faults");
+        client.DefaultRequestHeaders.Add("RaftStore-Proxied", "true");
+        using HttpResponseMessage proxied = await client.GetAsync("/v1/faults");
+
+        Assert.Equal((HttpStatusCode.OK, HttpStatusCode.Unauthorized), (direct.StatusCode, proxied.StatusCode));
+    }
+
     [Fact]
     public async Task Proxy_MembersCertificateFromAnotherCa_SaysWhatToChange()
     {

@@ -9,7 +9,7 @@ namespace RaftStore.Server.Api.Http.Dashboard;
 /// <summary><c>/ui/proxy/MEMBER/PATH</c>: forwards a request about one member to that member's client URL, so that the browser needs to reach only one node.
 /// Injected faults do not affect this route. Thread-safe.</summary>
 /// <remarks>The proxy has no permissions of its own. It passes on the caller's <c>Authorization</c> header. It presents this node's peer certificate
-/// only if clients need a certificate to connect at all.</remarks>
+/// only if clients need a certificate to connect at all. The member grants no permissions for that certificate.</remarks>
 internal sealed class MemberProxy(NodeService node, Permissions permissions, BodyReader bodies, CommonHeaders common, ServerSettings settings) : IDisposable
 {
     private const string Prefix = "/ui/proxy/";
@@ -49,7 +49,7 @@ internal sealed class MemberProxy(NodeService node, Permissions permissions, Bod
             return Unreachable($"{member.Name} has not published a usable client URL. Check its --advertise.");
         }
 
-        // Without the caller's credentials, the member would grant the permissions of the user that this node's certificate names.
+        // The member would refuse this request too, but its error could not name the cause.
         string? credentials = context.Request.Headers.Authorization is [{ Length: > 0 } given] ? given : null;
         if (credentials is null && settings.Tls is not null && (permissions.Rules is not { IsEnabled: false } || permissions.CheckCaughtUp() is not null))
         {
@@ -67,6 +67,7 @@ internal sealed class MemberProxy(NodeService node, Permissions permissions, Bod
         forwarded.Content = HttpMethods.IsPost(method)
             ? new ByteArrayContent(body.Bytes.ToArray()) { Headers = { ContentType = new MediaTypeHeaderValue(MediaTypes.Json) } } : null;
         forwarded.Headers.Add(CommonHeaders.ClusterHeader, common.ClusterText);
+        forwarded.Headers.Add(RequestAuthenticator.ProxiedHeader, "true");
         if (credentials is not null)
         {
             forwarded.Headers.TryAddWithoutValidation("Authorization", credentials);
