@@ -9,7 +9,8 @@ namespace RaftStore.Backup;
 /// <summary>A store that was rebuilt from a backup and archived changes.</summary>
 /// <param name="Store">The state at the requested point. The caller owns it.</param>
 /// <param name="LastEntry">The last entry of the original cluster that the restore has seen.</param>
-public sealed record RestoredStore(KvStore Store, EntryId LastEntry);
+/// <param name="IsNewest">True if the restore met no change after the requested point.</param>
+public sealed record RestoredStore(KvStore Store, EntryId LastEntry, bool IsNewest);
 
 /// <summary>The full backups and archived changes in a directory or in S3. Each cluster has its own folder, named after its id.</summary>
 /// <remarks>Both kinds of file are snapshot files, with their checksums, and optionally encrypted. Every method blocks, and reports failures as
@@ -17,6 +18,9 @@ public sealed record RestoredStore(KvStore Store, EntryId LastEntry);
 public sealed class BackupArchive : IDisposable
 {
     private const string S3Scheme = "s3://";
+
+    /// <summary>Sorts after all names.</summary>
+    private const string LastName = "\uffff";
 
     /// <summary>A target that refuses deletions must not make the list of failed files grow forever. Retention deletes the others later.</summary>
     private const int MaxFailedFiles = 1000;
@@ -78,13 +82,20 @@ public sealed class BackupArchive : IDisposable
         Use(() => _target.ListFolders().Order(StringComparer.Ordinal).Select(ParseCluster).OfType<ClusterId>().ToList());
 
     /// <summary>All files of a cluster.</summary>
-    public BackupCatalog List(ClusterId cluster) => new(cluster, ListBackups(cluster), ListChanges(cluster, fromRevision: 0));
+    public BackupCatalog List(ClusterId cluster) => new(cluster, ListBackups(cluster), List(cluster, isFull: false, after: ""));
 
     /// <summary>A cluster's full backups, verified or not, oldest first.</summary>
     public IReadOnlyList<ArchiveFile> ListBackups(ClusterId cluster) => List(cluster, isFull: true, after: "");
 
-    /// <summary>A cluster's lists of changes that end at or after a revision, oldest first.</summary>
-    public IReadOnlyList<ArchiveFile> ListChanges(ClusterId cluster, long fromRevision) => List(cluster, isFull: false, ArchiveFile.FirstNameOf(fromRevision));
+    /// <summary>True if this archive has the file's key, or if neither has a key.</summary>
+    public bool CanRead(ArchiveFile file) => KeyError(file) is null;
+
+    /// <summary>The last revision that the archived changes reach from a revision without a gap. A writer continues from there.</summary>
+    /// <remarks>A name proves nothing, because some S3 servers keep the beginning of an interrupted upload. So the last list is read, and ignored if it is
+    /// damaged or needs another key. Its writer did the same, so the earlier lists need no check.</remarks>
+    public long Reach(ClusterId cluster, long revision, Action<int> progress) =>
+        BackupCatalog.Follow(revision, List(cluster, isFull: false, ArchiveFile.FirstNameOf(revision))).Reverse()
+            .FirstOrDefault(file => file.Revision > revision && IsIntact(file, progress))?.Revision ?? revision;
 
     /// <summary>Writes a file, reads it back and checks its checksums. Then marks a full backup as verified. A file that fails the check is deleted.</summary>
     /// <param name="file">The file to create; its key must be <see cref="KeyId"/>.</param>
@@ -141,11 +152,13 @@ public sealed class BackupArchive : IDisposable
     /// <param name="afterEach">Called after each deletion.</param>
     public void Prune(ArchiveFile verified, int keep, Action afterEach) => Use(() =>
     {
-        BackupCatalog catalog = List(verified.Cluster);
-        ArchiveFile[] good = [.. catalog.Backups.Where(backup => backup.IsVerified)];
+        IReadOnlyList<ArchiveFile> backups = ListBackups(verified.Cluster);
+        ArchiveFile[] good = [.. backups.Where(backup => backup.IsVerified)];
         int position = Array.FindIndex(good, backup => backup.Name == verified.Name);
         string oldest = position < 0 ? "" : good[Math.Clamp(good.Length - keep, 0, position)].Name;
-        foreach (ArchiveFile file in catalog.Backups.Concat(catalog.Changes).Where(file => string.CompareOrdinal(file.Name, oldest) < 0))
+
+        // There may be millions of lists, so they are streamed.
+        foreach (ArchiveFile file in backups.Where(backup => string.CompareOrdinal(backup.Name, oldest) < 0).Concat(Changes(verified.Cluster, "", oldest)))
         {
             if (file.IsVerified)
             {
@@ -174,10 +187,11 @@ public sealed class BackupArchive : IDisposable
         return 0;
     });
 
-    /// <summary>Builds a store in memory.</summary>
-    /// <param name="plan">The result of <see cref="BackupCatalog.Plan"/> for the same point.</param>
-    public RestoredStore Restore(IReadOnlyList<ArchiveFile> plan, RestorePoint point, Action<int> progress)
+    /// <summary>Builds a store in memory, from the files of <see cref="BackupCatalog.Plan"/>. An unreadable list is left out if other lists replace it.
+    /// </summary>
+    public RestoredStore Restore(BackupCatalog catalog, RestorePoint point, Action<int> progress)
     {
+        IReadOnlyList<ArchiveFile> plan = catalog.Plan(point);
         (KvStore store, EntryId last) = Read(plan[0], reader =>
         {
             KvStore loaded = BackupFile.Load(reader, plan[0].Path, progress);
@@ -187,15 +201,26 @@ public sealed class BackupArchive : IDisposable
         ChangeReplay replay = new(store, point.Revision, point.Time is { } time ? ArchiveFile.ToUnixMs(time) : long.MaxValue);
         foreach (ArchiveFile file in plan.Skip(1))
         {
-            (bool isWhole, EntryId entry) = Read(file, reader => (replay.Apply(OpenChanges(file, reader, progress)), reader.Metadata.LastIncluded));
-            last = entry.Index > last.Index ? entry : last;
-            if (!isWhole)
+            try
             {
-                break;
+                (bool isWhole, EntryId entry) = Read(file, reader => (replay.Apply(OpenChanges(file, reader, progress)), reader.Metadata.LastIncluded));
+                last = entry.Index > last.Index ? entry : last;
+                if (!isWhole)
+                {
+                    return new RestoredStore(store, last, IsNewest: false);
+                }
+            }
+            catch (BackupException damage) when (damage.Error != BackupError.Unavailable && catalog.Replaces(file))
+            {
+                // The store may hold a part of the list.
+                store.Dispose();
+                return Restore(catalog with { Changes = [.. catalog.Changes.Where(other => other != file)] }, point, progress);
             }
         }
 
-        return new RestoredStore(store, last);
+        // Without a later change, the gap may hold changes from before the time.
+        return point.Time is null || plan[^1].Revision == catalog.LastRevision
+            ? new RestoredStore(store, last, IsNewest: true) : throw catalog.GapAfter(plan[^1].Revision);
     }
 
     /// <inheritdoc/>
@@ -248,28 +273,30 @@ public sealed class BackupArchive : IDisposable
         }
     }
 
-    private bool IsIntactChanges(ArchiveFile file)
-    {
-        if (file.After is null
-            || !_target.List(ArchiveFile.FolderOf(file.Cluster, isFull: false), ArchiveFile.FirstNameOf(file.Revision)).Any(found => found.Name == file.Name))
-        {
-            return false;
-        }
+    private bool IsIntactChanges(ArchiveFile file) =>
+        Changes(file.Cluster, ArchiveFile.FirstNameOf(file.Revision), LastName).Any(found => found.Name == file.Name) && IsIntact(file, _ => { });
 
+    private bool IsIntact(ArchiveFile file, Action<int> progress)
+    {
         try
         {
-            Verify(file, _ => { });
+            Verify(file, progress);
             return true;
         }
-        catch (BackupException damage) when (damage.Error == BackupError.Unreadable)
+        catch (BackupException damage) when (damage.Error != BackupError.Unavailable)
         {
             return false;
         }
     }
 
+    /// <summary>Streams the lists of changes between two names, in any order.</summary>
+    private IEnumerable<ArchiveFile> Changes(ClusterId cluster, string after, string before) =>
+        _target.List(ArchiveFile.FolderOf(cluster, isFull: false), after, before).Select(file => ArchiveFile.Parse(cluster, file.Name, file.Bytes))
+            .OfType<ArchiveFile>().Where(file => file.After is not null);
+
     private List<ArchiveFile> List(ClusterId cluster, bool isFull, string after) => Use(() =>
     {
-        (string Name, long Bytes)[] found = [.. _target.List(ArchiveFile.FolderOf(cluster, isFull), after)];
+        (string Name, long Bytes)[] found = [.. _target.List(ArchiveFile.FolderOf(cluster, isFull), after, LastName)];
         HashSet<string> names = [.. found.Select(file => file.Name)];
         HashSet<string> failed = [.. _failed.Select(file => file.Name)];
         DeleteFailed();
@@ -278,22 +305,27 @@ public sealed class BackupArchive : IDisposable
             .Select(file => isFull && names.Contains(file.Name + ArchiveFile.VerifiedSuffix) ? file with { IsVerified = true } : file).ToList();
     });
 
+    /// <summary>With a key, an unencrypted file is refused: anybody who can write to the target could have forged it.</summary>
+    private string? KeyError(ArchiveFile file) => (file.KeyId, _keys) switch
+    {
+        (null, not null) => "is not encrypted. If you trust it, leave out the key file",
+        (not null, null) => "is encrypted. Give the key file",
+        ({ } id, { } keys) when !keys.Has(id) => $"was encrypted with key {id}, which is not in the key file. The file's first key is {keys.Id}",
+        _ => null,
+    };
+
     private T Read<T>(ArchiveFile file, Func<SnapshotFileReader, T> read) => Use(() =>
     {
-        // With a key, an unencrypted file is refused: anybody who can write to the target could have forged it.
-        string? keyError = (file.KeyId, _keys) switch
-        {
-            (null, not null) => "is not encrypted. If you trust it, leave out the key file",
-            (not null, null) => "is encrypted. Give the key file",
-            ({ } id, { } keys) when !keys.Has(id) => $"was encrypted with key {id}, which is not in the key file. The file's first key is {keys.Id}",
-            _ => null,
-        };
         try
         {
-            using IReadableFile stored = keyError is null
+            using IReadableFile stored = KeyError(file) is not { } keyError
                 ? _target.Open(file.Path) : throw new BackupException(BackupError.Unreadable, $"{file.Path} {keyError}");
             using SnapshotFileReader reader = SnapshotFileReader.OpenBackup(_keys?.Decrypt(stored, file.Path, file.KeyId!) ?? stored, file.Path);
             return reader.Cluster == file.Cluster ? read(reader) : throw new FormatException($"It belongs to cluster {reader.Cluster}.");
+        }
+        catch (BackupException missing) when (missing.Error == BackupError.NotFound)
+        {
+            throw new BackupException(BackupError.NotFound, $"{file.Path} is no longer in the target. If a running node has pruned it, try again", missing);
         }
         catch (Exception damage) when (damage is FormatException or DataDirectoryException)
         {

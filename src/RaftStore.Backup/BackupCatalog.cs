@@ -17,9 +17,10 @@ public sealed record BackupCatalog(ClusterId Cluster, IReadOnlyList<ArchiveFile>
     /// <summary>The newest revision in any file, whether or not it can be restored; 0 if there are no files.</summary>
     public long LastRevision => Backups.Concat(Changes).Select(file => file.Revision).DefaultIfEmpty().Max();
 
-    /// <summary>The last revision that the changes reach from a revision without a gap.</summary>
-    /// <param name="changes">Lists of changes, oldest first.</param>
-    public static long Reach(long revision, IEnumerable<ArchiveFile> changes) => Follow(revision, changes).LastOrDefault()?.Revision ?? revision;
+    /// <summary>True if other lists hold all changes of this list. Such a list may be unreadable without any loss: its upload was interrupted, and a node
+    /// archived the changes again. A list with only users and settings is replaced by any later list.</summary>
+    public bool Replaces(ArchiveFile file) => file.After is { } after && Follow(after, Changes.Where(other => other != file))
+        .Any(other => other.Revision >= file.Revision && (after < file.Revision || other.Time >= file.Time));
 
     /// <summary>The revisions that can be restored from verified backups, oldest first.</summary>
     public IReadOnlyList<RestorableRange> Ranges()
@@ -37,8 +38,9 @@ public sealed record BackupCatalog(ClusterId Cluster, IReadOnlyList<ArchiveFile>
         return ranges;
     }
 
-    /// <summary>The files that a restore needs: one full backup, then lists of changes.</summary>
-    /// <exception cref="BackupException">The point is before the oldest backup, in a gap, or after the last archived revision.</exception>
+    /// <summary>The files that a restore may need: one full backup, then lists of changes.</summary>
+    /// <remarks>For a time, these are all lists up to the next gap, because the names do not show which list has the first later change.</remarks>
+    /// <exception cref="BackupException">The point is before the oldest backup, or the revision is in a gap or was not archived.</exception>
     public IReadOnlyList<ArchiveFile> Plan(RestorePoint point)
     {
         DateTime time = point.Time ?? DateTime.MaxValue;
@@ -48,7 +50,7 @@ public sealed record BackupCatalog(ClusterId Cluster, IReadOnlyList<ArchiveFile>
         List<ArchiveFile> plan = [start];
         foreach (ArchiveFile file in Follow(start.Revision, Changes).Where(file => file.Revision > start.Revision || file.Time > start.Time))
         {
-            if (plan[^1].Time > time || (plan[^1].Revision >= point.Revision && file.Revision > point.Revision))
+            if (plan[^1].Revision >= point.Revision && file.Revision > point.Revision)
             {
                 break;
             }
@@ -57,18 +59,18 @@ public sealed record BackupCatalog(ClusterId Cluster, IReadOnlyList<ArchiveFile>
         }
 
         long reached = plan[^1].Revision;
-        if (reached >= point.Revision || plan[^1].Time > time || (reached == LastRevision && point.Revision == long.MaxValue))
+        if (reached >= point.Revision || point.Time is not null || (reached == LastRevision && point.Revision == long.MaxValue))
         {
             return plan;
         }
 
-        throw NotFound(reached == LastRevision
-            ? string.Create(CultureInfo.InvariantCulture, $"revision {point.Revision} was not archived")
-            : string.Create(CultureInfo.InvariantCulture, $"the archived changes have a gap after revision {reached}"));
+        throw reached == LastRevision ? NotFound(FormattableString.Invariant($"revision {point.Revision} was not archived")) : GapAfter(reached);
     }
 
+    internal BackupException GapAfter(long revision) => NotFound(FormattableString.Invariant($"the archived changes have a gap after revision {revision}"));
+
     /// <summary>The lists that continue a revision without a gap, including lists in which only users or settings changed.</summary>
-    private static IEnumerable<ArchiveFile> Follow(long revision, IEnumerable<ArchiveFile> changes)
+    internal static IEnumerable<ArchiveFile> Follow(long revision, IEnumerable<ArchiveFile> changes)
     {
         foreach (ArchiveFile file in changes)
         {

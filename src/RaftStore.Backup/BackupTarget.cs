@@ -8,12 +8,14 @@ internal abstract class BackupTarget : IDisposable
     /// <summary>The names of the folders at the top.</summary>
     public abstract IEnumerable<string> ListFolders();
 
-    /// <summary>The files in a folder whose names sort after a given name, in any order. A missing folder has no files.</summary>
-    public abstract IEnumerable<(string Name, long Bytes)> List(string folder, string after);
+    /// <summary>Streams the files in a folder whose names sort between two names, in any order. A missing folder has no files.</summary>
+    /// <remarks>The caller may delete the files that it has received.</remarks>
+    public abstract IEnumerable<(string Name, long Bytes)> List(string folder, string after, string before);
 
     /// <summary>Creates a file. The file appears only after <paramref name="write"/> has returned, and is durable when this method returns.</summary>
     public abstract void Write(string path, Action<SnapshotSink> write);
 
+    /// <summary>Opens a file. A missing file is reported as <see cref="BackupError.NotFound"/>, also by a later read.</summary>
     public abstract IReadableFile Open(string path);
 
     /// <summary>Deletes a file, if it exists.</summary>
@@ -21,6 +23,9 @@ internal abstract class BackupTarget : IDisposable
 
     /// <inheritdoc/>
     public abstract void Dispose();
+
+    protected static bool IsBetween(string name, string after, string before) =>
+        string.CompareOrdinal(name, after) > 0 && string.CompareOrdinal(name, before) < 0;
 }
 
 /// <summary>A directory, which several nodes may share over a network file system.</summary>
@@ -34,8 +39,9 @@ internal sealed class DirectoryTarget(string root, IFileSystem files) : BackupTa
     public override IEnumerable<string> ListFolders() => new DirectoryInfo(root).EnumerateDirectories().Select(folder => folder.Name);
 
     // Another node may delete a file during the listing.
-    public override IEnumerable<(string Name, long Bytes)> List(string folder, string after) => new DirectoryInfo(PathOf(folder)) is { Exists: true } found
-        ? found.EnumerateFiles().Where(file => string.CompareOrdinal(file.Name, after) > 0 && file.Exists).Select(file => (file.Name, file.Length)) : [];
+    public override IEnumerable<(string Name, long Bytes)> List(string folder, string after, string before) =>
+        (new DirectoryInfo(PathOf(folder)) is { Exists: true } found ? found.EnumerateFiles() : [])
+            .Where(file => IsBetween(file.Name, after, before) && file.Exists).Select(file => (file.Name, file.Length));
 
     public override void Write(string path, Action<SnapshotSink> write)
     {
@@ -71,7 +77,8 @@ internal sealed class DirectoryTarget(string root, IFileSystem files) : BackupTa
         }
     }
 
-    public override IReadableFile Open(string path) => files.Open(PathOf(path), FileOpenMode.Read);
+    public override IReadableFile Open(string path) =>
+        File.Exists(PathOf(path)) ? files.Open(PathOf(path), FileOpenMode.Read) : throw new BackupException(BackupError.NotFound, $"{path} does not exist");
 
     public override void Delete(string path) => File.Delete(PathOf(path));
 

@@ -32,11 +32,15 @@ internal sealed class S3Target(string bucket, string prefix, Uri? endpoint, Canc
     public override IEnumerable<string> ListFolders() =>
         Pages(prefix, after: null).SelectMany(page => page.CommonPrefixes ?? []).Select(folder => folder[prefix.Length..].TrimEnd('/'));
 
-    public override IEnumerable<(string Name, long Bytes)> List(string folder, string after)
+    public override IEnumerable<(string Name, long Bytes)> List(string folder, string after, string before)
     {
         string start = $"{prefix}{folder}/";
-        return Pages(start, after.Length == 0 ? null : start + after).SelectMany(page => page.S3Objects ?? [])
-            .Select(file => (file.Key[start.Length..], file.Size ?? 0));
+
+        // rclone sorts by time, and ignores a start that is not the name of an object. So only a whole page of later names ends the listing.
+        return Pages(start, after.Length == 0 ? null : start + after)
+            .Select(page => (page.S3Objects ?? []).ConvertAll(file => (Name: file.Key[start.Length..], file.Size ?? 0)))
+            .TakeWhile(page => page.Count == 0 || page.Exists(file => string.CompareOrdinal(file.Name, before) < 0))
+            .SelectMany(page => page).Where(file => IsBetween(file.Name, after, before));
     }
 
     public override void Write(string path, Action<SnapshotSink> write)
@@ -64,6 +68,7 @@ internal sealed class S3Target(string bucket, string prefix, Uri? endpoint, Canc
             RequestChecksumCalculation = RequestChecksumCalculation.WHEN_REQUIRED,
             ResponseChecksumValidation = ResponseChecksumValidation.WHEN_REQUIRED,
             MaxErrorRetry = 2,
+            HttpClientFactory = new S3HttpClientFactory(),
         };
         if ((endpoint?.AbsoluteUri ?? Variable("AWS_ENDPOINT_URL_S3") ?? Variable("AWS_ENDPOINT_URL")) is { } url)
         {
@@ -112,7 +117,8 @@ internal sealed class S3Target(string bucket, string prefix, Uri? endpoint, Canc
                     "no credentials were found. Set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
                 _ => failure.Message,
             };
-            throw new BackupException(BackupError.Unavailable, $"S3 bucket {bucket}: {reason.ReplaceLineEndings(" ").TrimEnd('.', ' ')}", failure);
+            BackupError error = failure is AmazonServiceException { ErrorCode: "NoSuchKey" or "NotFound" } ? BackupError.NotFound : BackupError.Unavailable;
+            throw new BackupException(error, $"S3 bucket {bucket}: {reason.ReplaceLineEndings(" ").TrimEnd('.', ' ')}", failure);
         }
     }
 

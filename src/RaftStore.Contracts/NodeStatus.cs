@@ -40,6 +40,9 @@ public sealed record NodeStatus(
 {
     /// <summary>The names of the members that have no open connection to this node; absent if all are connected.</summary>
     public IReadOnlyList<string>? DisconnectedPeers { get; init; }
+
+    /// <summary>True while this node's automatic backups are failing; otherwise absent. <see cref="BackupStatus.LastError"/> has the reason.</summary>
+    public bool? BackupsFailing { get; init; }
 }
 
 /// <summary>A node's client connections.</summary>

@@ -7,8 +7,9 @@ namespace RaftStore.Kv.Archive;
 
 /// <summary>Rolls a store from a backup forward, by applying archived changes up to a revision or a time. Not thread-safe.</summary>
 /// <remarks>Keys get their original revisions, versions and leases, and each revision is applied whole. Users and settings come from the last list that is
-/// needed. Renewals, locks and logins are not archived, and those in the backup may be outdated. So all locks and logins end, leases without keys end, and the
-/// other leases restart their time to live. History is dropped along the way, so the replay needs no more memory than a node.</remarks>
+/// needed, but not from a list that was written after the last time. Renewals, locks and logins are not archived, and those in the backup may be outdated. So
+/// all locks and logins end, leases without keys end, and the other leases restart their time to live. History is dropped along the way, so the replay needs no
+/// more memory than a node.</remarks>
 public sealed class ChangeReplay
 {
     /// <summary>The time to live of a lease that had already ended when its key was archived: long enough for an operator to look at the key.</summary>
@@ -22,13 +23,16 @@ public sealed class ChangeReplay
     private readonly long _lastRevision;
     private readonly long _lastTimeMs;
 
+    // The store has all changes up to this revision. Its own revision is lower if the last revisions changed no key, and may be later than the last time.
+    private long _covered;
+
     /// <summary>Prepares a store that nobody else uses.</summary>
     /// <param name="lastRevision">The last revision to apply; at least the store's revision.</param>
     /// <param name="lastTimeMs">The replay stops at the first revision that is later than this, in milliseconds since 1970.</param>
     public ChangeReplay(KvStore store, long lastRevision = long.MaxValue, long lastTimeMs = long.MaxValue)
     {
         (_store, _state, _lastRevision, _lastTimeMs) = (store, store.State, lastRevision, lastTimeMs);
-        AppliedIndex = _state.AppliedIndex;
+        (AppliedIndex, _covered) = (_state.AppliedIndex, _state.Revision);
         _state.Tables.Get<LoginTable>().Clear();
         foreach (KvLease lease in store.Current.Table<LeasesView>().All)
         {
@@ -45,19 +49,21 @@ public sealed class ChangeReplay
     public long AppliedIndex { get; private set; }
 
     /// <summary>Applies the changes that the store lacks, up to the last revision or time. Reads the list to its end, and publishes the result.</summary>
-    /// <returns>False if the list goes beyond the last revision or time. No further list may be applied then.</returns>
+    /// <returns>False if the list goes beyond the last revision, or has a change after the last time. No further list may be applied then. A list that was
+    /// only written after the last time does not end the replay: its writer may have been cut off from earlier changes.</returns>
     /// <exception cref="FormatException">The list is invalid, begins after the store's revision, or belongs to another history. The store is useless.
     /// </exception>
     public bool Apply(ChangeReader changes)
     {
         ChangeHeader header = changes.Header;
         long known = _state.Revision;
-        if (header.AfterRevision > known)
+        if (header.AfterRevision > _covered)
         {
-            throw ChangeReader.Invalid($"The changes of revisions {known + 1} to {header.AfterRevision} are missing.");
+            throw ChangeReader.Invalid($"The changes of revisions {_covered + 1} to {header.AfterRevision} are missing.");
         }
 
-        bool isWhole = header.Revision <= _lastRevision;
+        bool isInTime = header.TimeMs <= _lastTimeMs;
+        long end = Math.Min(header.Revision, _lastRevision);
         BeginRevision(known + 1);
         while (changes.TryRead(out ArchivedChange change))
         {
@@ -65,13 +71,19 @@ public sealed class ChangeReplay
             {
                 if (change.Revision > _lastRevision || change.TimeMs > _lastTimeMs)
                 {
-                    isWhole = false;
+                    end = Math.Min(end, change.Revision - 1);
                     changes.ReadToEnd();
                     break;
                 }
 
                 EndRevision(publishes: _state.AppliedIndex % ReclaimInterval == 0);
-                UseTables(changes);
+
+                // The changes may need the newer rules.
+                if (isInTime || changes.Tables.Get<RulesTable>().Version > _state.Rules)
+                {
+                    UseTables(changes);
+                }
+
                 BeginRevision(change.Revision);
             }
 
@@ -82,9 +94,10 @@ public sealed class ChangeReplay
         }
 
         // Some revisions change no key, such as those of locks.
-        isWhole &= header.TimeMs <= _lastTimeMs;
-        _state.BumpRevision(header.TimeMs <= _lastTimeMs ? Math.Min(header.Revision, _lastRevision) : 0);
-        if (isWhole)
+        bool isWhole = end == header.Revision;
+        _covered = Math.Max(_covered, end);
+        _state.BumpRevision(isInTime ? end : 0);
+        if (isWhole && isInTime)
         {
             UseTables(changes);
         }

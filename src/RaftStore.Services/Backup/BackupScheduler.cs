@@ -79,6 +79,7 @@ internal sealed class BackupScheduler
     /// <summary>Why backups are failing; null while they work.</summary>
     public string? Error => _isWorking && _writer.SilentMs > HangingMs ? $"{_archive.Location} does not respond"
         : _list.Error ?? _backup.Error ?? _changes.Error ?? _prune.Error ?? (_writer.CanArchive || _writer.ArchivedRevision == 0 ? null
+        : !_writer.NeedsBackup ? "the newest backup does not match this node's --backup-key-file; archiving resumes with a backup that does"
         : FormattableString.Invariant($"the changes after revision {_writer.ArchivedRevision} were compacted; archiving resumes with the next backup"));
 
     /// <summary>When the newest verified backup was taken. Backups from the future are ignored, because a wrong clock must not suspend the schedule.</summary>
@@ -240,23 +241,24 @@ internal sealed class BackupScheduler
 
     private bool AreChangesDue()
     {
-        // While encryption is being turned on, an unencrypted file after an encrypted backup would make every later restore fail.
-        bool lacksKey = _archive.KeyId is null && _writer.Backups is [.., { KeyId: not null }];
-        if (!_writer.CanArchive || lacksKey || _host.StartedReplica.View is not { } view)
+        if (!_writer.CanArchive || _host.StartedReplica.View is not { } view)
         {
             return false;
         }
 
         long archived = _writer.ArchivedRevision;
         _expectedChanges = archived >= _expectedChanges.Revision ? (view.Revision, NowMs) : _expectedChanges;
+        bool hasNewTables = ChangeWriter.HashOfTables(view) != _writer.ArchivedTables;
         if (!_isLeader)
         {
+            // Only a node that has archived knows which users and settings the target holds.
             return _stopping.IsCancellationRequested
-                ? archived < view.Revision : archived < _expectedChanges.Revision && NowMs >= _expectedChanges.SinceMs + GraceMs;
+                ? archived < view.Revision || (hasNewTables && _writer.ArchivedTables != UInt128.Zero)
+                : archived < _expectedChanges.Revision && NowMs >= _expectedChanges.SinceMs + GraceMs;
         }
 
         // A change of users or settings is archived at once, so that a restore can tell which revisions came before that change.
-        long waitMs = ChangeWriter.HashOfTables(view) != _writer.ArchivedTables ? Math.Min(MaxTickMs, _settings.BackupArchiveIntervalMs)
+        long waitMs = hasNewTables ? Math.Min(MaxTickMs, _settings.BackupArchiveIntervalMs)
             : view.Revision > archived ? _settings.BackupArchiveIntervalMs : -1;
         return waitMs >= 0 && NowMs >= _archivedMs + waitMs;
     }
@@ -264,7 +266,7 @@ internal sealed class BackupScheduler
     private bool IsBackupDue()
     {
         ArchiveFile? newest = _writer.Backups is [.., var last] ? last : null;
-        bool needsNewStart = !_writer.CanArchive || (_isLeader && newest?.KeyId != _archive.KeyId);
+        bool needsNewStart = _writer.NeedsBackup || (_isLeader && newest?.KeyId != _archive.KeyId);
         bool isDue = !(DateTime.UtcNow < LastSuccess?.AddMilliseconds(_settings.BackupIntervalMs)) || (needsNewStart && NowMs >= _nextUnscheduledMs);
         _expectedBackup = !isDue ? null : _expectedBackup is { } expected && expected.After == newest ? expected : (newest, NowMs);
         long uploadMs = (_host.StartedReplica.View?.UsedBytes ?? 0) * 1000 / _settings.BackupBytesPerSecond;

@@ -42,8 +42,12 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
     /// <summary>The newest revision that can be restored; 0 if there is no backup.</summary>
     public long ArchivedRevision => Volatile.Read(ref _archived);
 
-    /// <summary>False if only a new full backup can continue the archive: there is none yet, or the next changes were compacted.</summary>
-    public bool CanArchive => ArchivedRevision != Volatile.Read(ref _stuckAt);
+    /// <summary>True if only a new full backup can continue the archive: there is none yet, or the next changes were compacted.</summary>
+    public bool NeedsBackup => ArchivedRevision == Volatile.Read(ref _stuckAt);
+
+    /// <summary>False if a backup is needed, or if this node cannot read the newest backup. A restore reads a backup and its changes with one key file.
+    /// </summary>
+    public bool CanArchive => !NeedsBackup && _backups is [.., var newest] && archive.CanRead(newest);
 
     /// <summary>The users and settings in the last file that this node wrote; see <see cref="ChangeWriter.HashOfTables"/>.</summary>
     public UInt128 ArchivedTables { get; private set; }
@@ -78,8 +82,10 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
     {
         NoteProgress();
         ArchiveFile[] backups = [.. archive.ListBackups(host.Cluster).Where(backup => backup.IsVerified)];
-        long from = backups is [.., var newest] ? Math.Max(_archived, newest.Revision) : 0;
-        long archived = from == 0 ? 0 : BackupCatalog.Reach(from, archive.ListChanges(host.Cluster, from));
+
+        // If the newest backup is another one, the target may have been replaced, and may lack the changes that this node has archived.
+        long from = backups is not [.., var newest] ? 0 : _backups is [.., var known] && known == newest ? _archived : newest.Revision;
+        long archived = from == 0 ? 0 : archive.Reach(host.Cluster, from, bytes => Pause(bytes / ChangesSpeedup, _unarchived));
         if (archived > Replica.View?.Revision && Wait(Replica.ConfirmReadAsync(DeadlineMs)) == RefusalReason.None && archived > Replica.View?.Revision)
         {
             throw new BackupException(BackupError.Unreadable, string.Create(CultureInfo.InvariantCulture,
@@ -248,7 +254,7 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
         _pausedUntilMs = isUrgent ? nowMs : Math.Max(_pausedUntilMs, nowMs - 1) + (1000.0 * bytes / settings.BackupBytesPerSecond);
         if (_pausedUntilMs - nowMs >= 1)
         {
-            Thread.Sleep((int)(_pausedUntilMs - nowMs));
+            stopping.WaitHandle.WaitOne((int)(_pausedUntilMs - nowMs));
         }
     }
 }

@@ -48,6 +48,11 @@ internal static class StatusCommand
                 : $"the store is full or nearly full on {full.Name}: delete keys, or raise --max-memory of the smallest voter (and quotaBytes, if you set it)");
         }
 
+        if (view.Rows.Where(row => row.Status?.BackupsFailing == true).Select(row => row.Name).ToArray() is [_, ..] failing)
+        {
+            session.Note($"backups are failing on {string.Join(", ", failing)}: kvctl doctor shows why");
+        }
+
         if (view.PendingUpgrade is var (state, advice))
         {
             session.Note($"{state} {advice}");
@@ -167,6 +172,11 @@ internal static class StatusCommand
             if (row.Status?.Quota is { Alarm: true } quota)
             {
                 json.WriteString("alarm", quota.ReadOnly ? "read-only" : "nearly-full");
+            }
+
+            if (row.Status?.BackupsFailing == true)
+            {
+                json.WriteBoolean("backupsFailing", true);
             }
 
             WriteMemory(json, row.Status?.Memory);

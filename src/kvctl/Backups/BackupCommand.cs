@@ -47,8 +47,8 @@ internal sealed class BackupCommand
 
     private Command CreateVerify()
     {
-        Command command = new("verify", "Reads every backup and all archived changes, and checks every byte. Exits with 6 if a file is damaged or needs "
-            + "another key, or if the newest changes cannot be restored.") { _target, _endpoint, _keyFile, _cluster };
+        Command command = new("verify", "Reads every backup and all archived changes, and checks every byte. Exits with 6 if a needed file is damaged or "
+            + "has another key, or if the newest changes cannot be restored.") { _target, _endpoint, _keyFile, _cluster };
         command.SetAction(isWrite: false, (session, cancellationToken) =>
             RunAsync(session, (archive, catalogs) => Verify(session, archive, catalogs, cancellationToken), cancellationToken));
         return command;
@@ -162,7 +162,7 @@ internal sealed class BackupCommand
             HashSet<ArchiveFile> bad = [.. files.Where(file => !IsIntact(session, archive, file, progress))];
             BackupCatalog intact = new(catalog.Cluster, [.. catalog.Backups.Except(bad)], [.. catalog.Changes.Except(bad)]);
             bool reachesEnd = intact.Ranges() is [.., var last] && last.LastRevision == catalog.LastRevision;
-            isGood &= bad.Count == 0 && reachesEnd;
+            isGood &= bad.All(intact.Replaces) && reachesEnd;
             if (session.IsJson)
             {
                 session.Print(Json.Write(json =>
@@ -175,6 +175,11 @@ internal sealed class BackupCommand
             {
                 session.Print($"cluster {catalog.Cluster}: {Number(files.Length - bad.Count)} of {Words.Count(files.Length, "file")} verified\n");
                 PrintRanges(session, intact);
+            }
+
+            foreach (ArchiveFile file in bad.Where(intact.Replaces))
+            {
+                session.Note($"{file.Path} is not needed: other files hold its changes");
             }
 
             if (!reachesEnd)
@@ -198,7 +203,7 @@ internal sealed class BackupCommand
             session.Note(damaged.Message);
             return false;
         }
-        catch (BackupException) when (!archive.List(file.Cluster).Backups.Any(backup => string.CompareOrdinal(backup.Name, file.Name) <= 0))
+        catch (BackupException) when (!archive.ListBackups(file.Cluster).Any(backup => string.CompareOrdinal(backup.Name, file.Name) <= 0))
         {
             // A running node has pruned the file since the listing.
             return true;
@@ -212,7 +217,7 @@ internal sealed class BackupCommand
         RestoredStore restored;
         try
         {
-            restored = archive.Restore(plan, point, Progress(session, plan, cancellationToken));
+            restored = archive.Restore(catalog, point, Progress(session, plan.Where(file => !(file.Time > point.Time)), cancellationToken));
         }
         catch (BackupException damaged) when (damaged.Error == BackupError.Unreadable)
         {
@@ -220,7 +225,7 @@ internal sealed class BackupCommand
         }
 
         using KvStore store = restored.Store;
-        if (point.Revision == long.MaxValue && !(plan[^1].Time > point.Time) && !session.IsJson)
+        if (point.Revision == long.MaxValue && restored.IsNewest && !session.IsJson)
         {
             session.Note($"the archive ends at {ArchiveFile.Format(plan[^1].Time)}. If the cluster had later changes, they were not archived");
         }
@@ -248,7 +253,7 @@ internal sealed class BackupCommand
             readBytes += bytes;
             if (!session.IsJson && Environment.TickCount64 >= nextMs)
             {
-                session.Note($"read {Number(readBytes >> 20)} of {Number(totalBytes >> 20)} MiB");
+                session.Note($"read {Number(readBytes >> 20)} of {Number(Math.Max(readBytes, totalBytes) >> 20)} MiB");
                 nextMs = Environment.TickCount64 + 1000;
             }
         };

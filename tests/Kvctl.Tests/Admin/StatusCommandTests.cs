@@ -127,6 +127,20 @@ public sealed class StatusCommandTests
     }
 
     [Fact]
+    public async Task Status_BackupsFailing_NamesTheMember()
+    {
+        using ScriptedServer one = new(request => request.Target == "/v1/status"
+            ? Reply.Json(200, """{"id":"1","name":"n1","role":"leader","term":4,"leader":"n1","backupsFailing":true}""")
+            : Reply.Problem(503, "no-leader", null));
+
+        Shell.Ran text = await Shell.RunAsync(one, "status");
+        Shell.Ran json = await Shell.RunAsync(one, "status", "-o", "json");
+
+        Assert.Equal((0, "kvctl: backups are failing on n1: kvctl doctor shows why"), (text.Code, text.Error.TrimEnd()));
+        Assert.True(JsonDocument.Parse(json.Text).RootElement.GetProperty("members")[0].GetProperty("backupsFailing").GetBoolean());
+    }
+
+    [Fact]
     public async Task Status_On80Columns_ShowsWholeWordsAndHealth()
     {
         using ScriptedServer one = Node("n1", "leader", "n1", applied: 100, members: () => [("n1", null), ("n2", ScriptedServer.RefusingEndpoint())]);

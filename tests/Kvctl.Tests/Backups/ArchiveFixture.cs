@@ -42,12 +42,13 @@ internal sealed class ArchiveFixture(string target, string? keyFile = null, ulon
     }
 
     /// <param name="afterWriting">Called while the file is read back.</param>
-    public ArchiveFile Changes(long after, Action? afterWriting = null)
+    /// <param name="lateSeconds">How much later the file is written, by a node that has seen no further change.</param>
+    public ArchiveFile Changes(long after, Action? afterWriting = null, int lateSeconds = 0)
     {
         using KvReader reader = Open();
-        ArchiveFile file = new(Cluster, reader.View.Revision, Now, after, Archive.KeyId);
+        ArchiveFile file = new(Cluster, reader.View.Revision, Now.AddSeconds(lateSeconds), after, Archive.KeyId);
         Archive.Write(file, Metadata(reader.View),
-            content => _ = ChangeWriter.Write(reader, after, ArchiveFile.ToUnixMs(Now), (_, timeMs) => ArchiveFile.ToUnixMs(Start) + timeMs, content).Sum(),
+            content => _ = ChangeWriter.Write(reader, after, ArchiveFile.ToUnixMs(file.Time), (_, ms) => ArchiveFile.ToUnixMs(Start) + ms, content).Sum(),
             _ => afterWriting?.Invoke());
         return file;
     }

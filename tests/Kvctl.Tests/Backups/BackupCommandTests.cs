@@ -50,6 +50,50 @@ public sealed class BackupCommandTests : IDisposable
         AssertRefused(await RestoreAsync(options.Split(' ')), code, error);
     }
 
+    // Defect: the restore stopped at the first file that was written after the time.
+    [Fact]
+    public async Task Restore_TimeBeforeAPartitionedNodeWrote_StopsAtTheFirstLaterChangeAndNeverInAGap()
+    {
+        using ArchiveFixture source = new(Target);
+        source.Backup();
+        source.Put(3);
+        source.Changes(after: 1, lateSeconds: 60);
+        source.Put(3);
+        string next = source.PathOf(source.Changes(after: 4, lateSeconds: 60));
+        source.Backup();
+        string[] time = ["--time", "2026-03-01T00:00:07.5Z"];
+
+        Assert.StartsWith("restored revision 6 ", (await RestoreAsync(time)).Text, StringComparison.Ordinal);
+
+        Directory.Delete(Data, recursive: true);
+        File.Delete(next);
+        AssertRefused(await RestoreAsync(time), 1, "gap after revision 4");
+    }
+
+    [Theory]
+    [InlineData(3)]
+    [InlineData(0)]
+    public async Task TruncatedChanges_AreNotContinuedAndAreHarmlessOnceReplaced(int changes)
+    {
+        using ArchiveFixture source = new(Target);
+        source.Backup();
+        source.Put(2);
+        source.Changes(after: 1);
+        source.Put(changes);
+        ArchiveFile truncated = source.Changes(after: 3);
+        Change(source.PathOf(truncated), bytes => bytes[..^70]);
+
+        Assert.Equal(3, source.Archive.Reach(source.Cluster, 1, _ => { }));
+        AssertRefused(await RestoreAsync(), 6, truncated.Name);
+        AssertRefused(await RunAsync("verify", Target), 6, truncated.Name);
+
+        source.Put(1);
+        long last = source.Changes(after: 3).Revision;
+        Assert.Equal(last, source.Archive.Reach(source.Cluster, 1, _ => { }));
+        AssertRefused(await RunAsync("verify", Target), 0, $"{truncated.Name} is not needed");
+        Assert.StartsWith($"restored revision {last} ", (await RestoreAsync()).Text, StringComparison.Ordinal);
+    }
+
     [Fact]
     public async Task ListAndVerify_Gap_IsShownAndFailsOnlyIfTheNewestChangesAreLost()
     {
@@ -72,6 +116,19 @@ public sealed class BackupCommandTests : IDisposable
 
         Assert.Equal(2, (await RestoreAsync("--revision", "3")).Code);
         Assert.Equal(identity, await File.ReadAllTextAsync(Path.Combine(Data, "identity.json")));
+    }
+
+    [Fact]
+    public void Restore_BackupPrunedAfterTheListing_SaysSo()
+    {
+        using ArchiveFixture source = new(Target);
+        ArchiveFile pruned = source.Backup();
+        BackupCatalog catalog = source.Archive.List(source.Cluster);
+        source.Archive.Prune(source.Backup(), keep: 1, () => { });
+
+        BackupException failure = Assert.Throws<BackupException>(() => source.Archive.Restore(catalog, new RestorePoint(), _ => { }));
+
+        Assert.StartsWith($"{pruned.Path} is no longer in the target", failure.Message, StringComparison.Ordinal);
     }
 
     [Fact]
@@ -194,6 +251,27 @@ public sealed class BackupCommandTests : IDisposable
         BackupCatalog left = source.Archive.List(source.Cluster);
         Assert.Equal(files[3..].Select(file => file.Name), left.Backups.Concat(left.Changes).Select(file => file.Name).Order(StringComparer.Ordinal));
         Assert.All(foreign, path => Assert.True(File.Exists(path), path));
+    }
+
+    // Defect: all names were loaded before the first deletion.
+    [Fact]
+    public void Prune_ManyChanges_StreamsTheirNames()
+    {
+        using ArchiveFixture source = new(Target);
+        source.Put(1);
+        ArchiveFile first = source.Changes(after: 1);
+        ArchiveFile backup = source.Backup();
+        for (int ms = 1; ms <= 5000; ms++)
+        {
+            File.WriteAllBytes(source.PathOf(first with { Time = first.Time.AddMilliseconds(-ms) }), []);
+        }
+
+        _ = source.Archive.ListBackups(source.Cluster);
+        (long before, long? allocated) = (GC.GetAllocatedBytesForCurrentThread(), null);
+        source.Archive.Prune(backup, keep: 1, () => allocated ??= GC.GetAllocatedBytesForCurrentThread() - before);
+
+        Assert.InRange(allocated!.Value, 0, 200_000);
+        Assert.Empty(source.Archive.List(source.Cluster).Changes);
     }
 
     [Fact]

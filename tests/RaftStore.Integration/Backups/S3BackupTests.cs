@@ -1,5 +1,8 @@
 using System.Globalization;
+using System.Net;
+using System.Net.Sockets;
 using System.Security.Cryptography;
+using System.Text;
 using RaftStore.Client;
 using RaftStore.Contracts;
 
@@ -21,8 +24,7 @@ public sealed class S3BackupTests : IDisposable
     {
         using S3Server s3 = new(program);
         await s3.StartAsync();
-        string key = Path.Combine(_directory.FullName, "key");
-        await File.WriteAllTextAsync(key, RandomNumberGenerator.GetHexString(64));
+        string key = await KeyFileAsync();
         string[] flags = [.. Flags(s3), "--backup-key-file", key, "--backup-keep", "2", "--backup-interval", "10s"];
         using TestCluster cluster = await TestCluster.StartAsync(3, flags);
         using RaftStoreClient client = Connect(cluster.Nodes);
@@ -36,7 +38,7 @@ public sealed class S3BackupTests : IDisposable
         await client.Auth.PutUserAsync("alice", "a long password", []);
         await client.PutAsync("config/ttl", "1", new PutOptions { Ttl = TimeSpan.FromHours(1) });
         long good = await PutAsync(client, "config/b", count: 100);
-        string[] expected = await ItemsAsync(client);
+        string[] expected = await Items(client).ToArrayAsync();
         await Eventually.PassAsync(TimeSpan.FromSeconds(1));
         string time = DateTime.UtcNow.ToString("O", CultureInfo.InvariantCulture);
         await Eventually.PassAsync(TimeSpan.FromSeconds(1));
@@ -60,10 +62,80 @@ public sealed class S3BackupTests : IDisposable
         await restored.AllReadyAsync();
 
         using RaftStoreClient again = Connect(restored.Nodes);
-        Assert.Equal(expected, await ItemsAsync(again));
+        Assert.Equal(expected, await Items(again).ToArrayAsync());
         Assert.Contains(await again.Auth.ListUsersAsync(), user => user.Name == "alice");
         await StatusAsync(restored, again, status => status.Backups.Count > 0);
         Assert.Contains(before, await KvctlAsync(["list", .. source]), StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("weed")]
+    [InlineData("rclone")]
+    public async Task Backup_MillionKeysEncrypted_NeedsLittleMemoryAndIsRestored(string program)
+    {
+        using S3Server s3 = new(program);
+        string key = await KeyFileAsync();
+        using TestCluster cluster = await TestCluster.StartAsync(1, [.. Flags(s3), "--backup-key-file", key, "--backup-rate", "64MiB"]);
+        using RaftStoreClient client = Connect(cluster.Nodes);
+        TestNode node = cluster.Nodes[0];
+
+        // The target is down meanwhile, so the first backup has all keys. The later changes need a multipart upload too.
+        await PutManyAsync(client, "backup/", count: 1_000_000);
+        (long idleBytes, long peakBytes) = (await ResidentBytesAsync(), 0);
+        await s3.StartAsync();
+        await cluster.HoldsAsync("the backup is verified", async () =>
+        {
+            peakBytes = Math.Max(peakBytes, await ResidentBytesAsync());
+            return (await client.BackupsAsync()).Backups.Count > 0;
+        });
+        long backupBytes = (await client.BackupsAsync()).Backups[0].Bytes;
+        s3.Signal(Signals.Stop);
+        long last = await PutManyAsync(client, "changes/", count: 100_000);
+        s3.Signal(Signals.Continue);
+        await StatusAsync(cluster, client, status => status.ArchivedRevision >= last);
+        string expected = await DigestAsync(client);
+        node.Kill();
+
+        using TestCluster restored = new(1);
+        TestNode only = restored.Nodes[0];
+        string[] source = [Target, "--s3-endpoint", s3.Endpoint, "--key-file", key];
+        string verified = await KvctlAsync(["verify", .. source]);
+        string output = await KvctlAsync(["restore", .. source, "--data", only.DataPath, "--name", only.Name, "--peer", only.PeerAddress]);
+        TestContext.Current.TestOutputHelper!.WriteLine($"a backup of {backupBytes >> 20} MiB took the node from {idleBytes >> 20} to {peakBytes >> 20} MiB\n"
+            + $"{node.Output.Split('\n').First(line => line.Contains("is verified", StringComparison.Ordinal))}\n{verified}\n{output}");
+        only.Start();
+        await restored.AllReadyAsync();
+
+        using RaftStoreClient again = Connect(restored.Nodes);
+        Assert.Contains(": 1100000 keys", output.Replace(",", "", StringComparison.Ordinal), StringComparison.Ordinal);
+        Assert.Equal(expected, await DigestAsync(again));
+        Assert.InRange(peakBytes - idleBytes, long.MinValue, backupBytes / 3);
+
+        async Task<long> ResidentBytesAsync() => (await client.StatusAsync(new Uri(node.ClientAddress))).Memory!.UsedBytes;
+    }
+
+    [Theory]
+    [InlineData("weed")]
+    [InlineData("rclone")]
+    public async Task Prune_MoreChangesThanOneListingHolds_DeletesThemAll(string program)
+    {
+        using S3Server s3 = new(program);
+        await s3.StartAsync();
+        using TestCluster cluster = await TestCluster.StartAsync(1, Flags(s3));
+        using RaftStoreClient client = Connect(cluster.Nodes);
+        await StatusAsync(cluster, client, status => status.Backups.Count > 0);
+        string id = (await client.ClusterAsync()).ClusterId!;
+        await s3.CreateAsync($"prod/east/{id}/changes/0000000000000001-20200101T00000[0-1].[000-599]Z-after-1.changes");
+        Assert.InRange(await CountChangesAsync(), 1200, 1210);
+
+        // Another key makes the node take a backup, and prune.
+        await cluster.Nodes[0].StopAsync();
+        using ServerProcess node = ServerProcess.Start([.. cluster.Nodes[0].Arguments, "--backup-key-file", await KeyFileAsync()]);
+
+        await Eventually.HoldsAsync("the old changes are deleted", async () => await CountChangesAsync() <= 10, () => node.Output);
+
+        async Task<int> CountChangesAsync() => int.Parse(
+            (await KvctlAsync("list", Target, "--s3-endpoint", s3.Endpoint)).Split(", ")[1].Split(' ')[0], NumberStyles.Number, CultureInfo.InvariantCulture);
     }
 
     [Theory]
@@ -79,6 +151,8 @@ public sealed class S3BackupTests : IDisposable
 
         s3.Signal(fault == "hangs" ? Signals.Stop : Signals.Kill);
         long last = await PutUntilEveryNodeFailsAsync(cluster, client);
+        Assert.Contains("backups are failing on n1, n2, n3",
+            await Programs.RunAsync([.. Programs.Kvctl, "status", "--endpoints", cluster.Nodes[0].ClientAddress]), StringComparison.Ordinal);
         if (fault == "hangs")
         {
             s3.Signal(Signals.Continue);
@@ -90,6 +164,29 @@ public sealed class S3BackupTests : IDisposable
 
         await StatusAsync(cluster, client, status => status.ArchivedRevision >= last && status.LastError is null);
         Assert.Contains($"restorable: revisions 1 to {last},", await KvctlAsync("verify", Target, "--s3-endpoint", s3.Endpoint), StringComparison.Ordinal);
+    }
+
+    // Defect: the SDK waited for the body on a thread that also serves the sockets of clients.
+    [Fact]
+    public async Task Target_StallsWithinAResponse_BlocksNoClient()
+    {
+        using TcpListener target = new(IPAddress.Loopback, Ports.Next());
+        target.Start();
+        using TestCluster cluster = new(1, "--backup-to", Target, "--backup-s3-endpoint", $"http://{target.LocalEndpoint}");
+        cluster.Nodes[0].Start(["env", "AWS_ACCESS_KEY_ID=a", "AWS_SECRET_ACCESS_KEY=b"]);
+        await cluster.AllReadyAsync();
+
+        using Socket listing = await target.AcceptSocketAsync().WaitAsync(Eventually.Deadline);
+        await Eventually.PassAsync(TimeSpan.FromSeconds(2));
+        await listing.SendAsync("HTTP/1.1 200 OK\r\nContent-Length: 1000\r\n\r\n<ListBucketResult>"u8.ToArray());
+        await Eventually.PassAsync(TimeSpan.FromSeconds(2));
+
+        // New connections are spread over one thread per processor.
+        for (int i = 0; i < 2 * Environment.ProcessorCount; i++)
+        {
+            using RaftStoreClient client = Connect(cluster.Nodes);
+            await PutAsync(client, "during/", count: 20);
+        }
     }
 
     [Theory]
@@ -115,6 +212,9 @@ public sealed class S3BackupTests : IDisposable
             await KvctlAsync(["restore", .. source, "--revision", "1", "--data", $"{_directory}/old"]);
             await Programs.RunAsync("mount", "-o", "remount,size=64m", s3.DataPath);
             await StatusAsync(cluster, client, status => status is { LastError: null, Backups: [{ Revision: > 1 }] });
+
+            // A running node would prune the backup during the restore.
+            await Task.WhenAll(cluster.Nodes.Select(node => node.StopAsync()));
             Assert.DoesNotContain(": 0 keys", await KvctlAsync(["restore", .. source, "--data", $"{_directory}/new"]), StringComparison.Ordinal);
         }
         finally
@@ -151,10 +251,23 @@ public sealed class S3BackupTests : IDisposable
         long revision = 0;
         for (int i = 0; i < count; i++)
         {
-            revision = (await client.PutAsync(System.Text.Encoding.UTF8.GetBytes($"{prefix}{i}"), RandomNumberGenerator.GetBytes(valueBytes))).Revision;
+            revision = (await client.PutAsync(Encoding.UTF8.GetBytes($"{prefix}{i}"), RandomNumberGenerator.GetBytes(valueBytes))).Revision;
         }
 
         return revision;
+    }
+
+    /// <summary>Puts values of 256 bytes, a hundred per transaction.</summary>
+    /// <returns>The last revision.</returns>
+    private static async Task<long> PutManyAsync(RaftStoreClient client, string prefix, int count)
+    {
+        await Parallel.ForEachAsync(Enumerable.Range(0, count).Chunk(100), new ParallelOptions { MaxDegreeOfParallelism = 8 }, async (numbers, token) =>
+        {
+            Transaction puts = new();
+            Array.ForEach(numbers, i => puts.Success.Add(Operation.Put(Encoding.UTF8.GetBytes($"{prefix}{i}"), RandomNumberGenerator.GetBytes(256))));
+            await client.TransactAsync(puts, token);
+        });
+        return (await client.ListPageAsync(KeyRange.All, new ListOptions { Limit = 1 })).Revision;
     }
 
     /// <summary>Every put must succeed meanwhile.</summary>
@@ -175,9 +288,20 @@ public sealed class S3BackupTests : IDisposable
         return last;
     }
 
-    private static async Task<string[]> ItemsAsync(RaftStoreClient client) => await client.ListAsync(KeyRange.All)
+    private static IAsyncEnumerable<string> Items(RaftStoreClient client) => client.ListAsync(KeyRange.All)
         .Select(item => $"{Convert.ToHexString(item.Key.Span)} {Convert.ToHexString(SHA256.HashData(item.Value.Span))} "
-            + $"{item.CreateRevision} {item.ModRevision} {item.Version} {item.Lease}").ToArrayAsync();
+            + $"{item.CreateRevision} {item.ModRevision} {item.Version} {item.Lease}");
+
+    private static async Task<string> DigestAsync(RaftStoreClient client)
+    {
+        using var hash = IncrementalHash.CreateHash(HashAlgorithmName.SHA256);
+        await foreach (string item in Items(client))
+        {
+            hash.AppendData(Encoding.UTF8.GetBytes(item + "\n"));
+        }
+
+        return Convert.ToHexString(hash.GetHashAndReset());
+    }
 
     /// <summary>Waits until every running node reports such a state.</summary>
     private static async Task StatusAsync(TestCluster cluster, RaftStoreClient client, Func<BackupStatus, bool> holds)
@@ -186,5 +310,12 @@ public sealed class S3BackupTests : IDisposable
         {
             await cluster.HoldsAsync($"{node.Name} reports the backups", async () => holds(await client.BackupsAsync(new Uri(node.ClientAddress))));
         }
+    }
+
+    private async Task<string> KeyFileAsync()
+    {
+        string path = Path.Combine(_directory.FullName, "key");
+        await File.WriteAllTextAsync(path, RandomNumberGenerator.GetHexString(64));
+        return path;
     }
 }

@@ -47,6 +47,9 @@ internal sealed class S3Server : IDisposable
         }, () => _process.Output);
     }
 
+    /// <summary>Creates objects of one byte. Each range in the name, such as <c>[000-999]</c>, makes one object per number.</summary>
+    public async Task CreateAsync(string names) => Assert.True(await PutAsync($"{Bucket}/{names}", "--data", "x"), _process!.Output);
+
     public void Signal(int signal) => _process!.Signal(signal);
 
     public void Dispose()

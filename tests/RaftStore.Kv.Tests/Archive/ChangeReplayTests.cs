@@ -28,6 +28,44 @@ public sealed class ChangeReplayTests
         Assert.Equal([1, 2, 2, 3, 4], new[] { 9, 10, 19, 20, 30 }.Select(timeMs => Restore(backup, [Archive(1)], lastTimeMs: timeMs).Revision));
     }
 
+    // Defect: the replay stopped at the first list that was written after the time.
+    [Fact]
+    public void Replay_ToATimeBeforeAListWasWritten_ContinuesWithTheNextList()
+    {
+        byte[] backup = SnapshotBytes.Write(_store.Current);
+        Apply(Put("a"), elapsedMs: 10);
+        Apply(new AcquireLockCommand("lock", "owner", TtlMs: 9000, Ticket: 0, Waits: false).Encode().ToArray());
+        (byte[] late, long revision) = (Archive(1, nowMs: 100), _store.Current.Revision);
+        Array.ForEach(["b", "c"], key => Apply(Put(key), elapsedMs: 10));
+
+        KvView restored = Restore(backup, [late, Archive(revision, nowMs: 101)], lastTimeMs: 25);
+
+        Assert.Equal((4, 2), (restored.Revision, restored.KeyCount));
+    }
+
+    // Defect: the store got the list's last revision without that revision's change.
+    [Fact]
+    public void Replay_ClockSetBackBeforeTheListWasWritten_StopsAtTheRevisionThatItHas()
+    {
+        byte[] backup = SnapshotBytes.Write(_store.Current);
+        Array.ForEach(["a", "a"], key => Apply(Put(key), elapsedMs: 10));
+
+        Assert.Equal(2, Restore(backup, [Archive(1, nowMs: 5)], lastTimeMs: 15).Revision);
+    }
+
+    // Defect: an earlier change of a key in the same list brought the later users along.
+    [Fact]
+    public void Replay_ToATimeBetweenAKeyAndAUser_LeavesOutTheUser()
+    {
+        byte[] backup = SnapshotBytes.Write(_store.Current);
+        Apply(Put("a"), elapsedMs: 10);
+        Apply(CommandGenerators.EnableAuth, elapsedMs: 4000);
+
+        KvView restored = Restore(backup, [Archive(1)], lastTimeMs: 20);
+
+        Assert.Equal((1, false), (restored.KeyCount, restored.Table<AuthView>().IsEnabled));
+    }
+
     [Fact]
     public void Replay_LeasesAndLocks_KeepsOnlyLeasesWithKeysAndRestartsThem()
     {
@@ -174,10 +212,10 @@ public sealed class ChangeReplayTests
     }
 
     /// <summary>Uses cluster time as the wall clock.</summary>
-    private static byte[] Write(KvReader reader, long after)
+    private static byte[] Write(KvReader reader, long after, long? nowMs = null)
     {
         ArrayBufferWriter<byte> target = new();
-        int bytes = ChangeWriter.Write(reader, after, reader.View.ClusterTimeMs, (_, clusterTimeMs) => clusterTimeMs, target).Sum();
+        int bytes = ChangeWriter.Write(reader, after, nowMs ?? reader.View.ClusterTimeMs, (_, clusterTimeMs) => clusterTimeMs, target).Sum();
         Assert.Equal(target.WrittenCount, bytes);
         return target.WrittenSpan.ToArray();
     }
@@ -194,10 +232,10 @@ public sealed class ChangeReplayTests
 
     private void Apply(byte[] command, long elapsedMs = 0) => Assert.Equal(KvStatus.Done, new Step(command, elapsedMs).ApplyTo(_store).Status);
 
-    private byte[] Archive(long after)
+    private byte[] Archive(long after, long? nowMs = null)
     {
         using KvReader reader = _store.OpenReader()!;
-        return Write(reader, after);
+        return Write(reader, after, nowMs);
     }
 
     private byte[] Sample()

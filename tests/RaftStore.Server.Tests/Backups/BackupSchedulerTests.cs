@@ -1,4 +1,5 @@
 using System.Net.Http.Json;
+using System.Security.Cryptography;
 using RaftStore.Backup;
 using RaftStore.Cluster.Settings;
 using RaftStore.Contracts;
@@ -13,6 +14,9 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
     private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("raftstore-backups-");
     private readonly HttpClient _client = new();
     private readonly List<RaftStoreServer> _servers = [];
+
+    // A node with the same name restarts on the same disk.
+    private readonly Dictionary<string, MemoryFileSystem> _disks = [];
 
     private string Target => Path.Combine(_directory.FullName, "target");
 
@@ -77,6 +81,7 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
         await PutAsync(node);
         await StatusAsync(node, "the failure is reported", status => status.LastError?.Contains(Target, StringComparison.Ordinal) == true);
         Assert.Contains("\nraftstore_backup_failing 1\n", await _client.GetStringAsync(new Uri(node.ClientUrls[0], "/metrics")), StringComparison.Ordinal);
+        Assert.True((await _client.GetFromJsonAsync(new Uri(node.ClientUrls[0], "/v1/status"), ApiJson.Default.NodeStatus))!.BackupsFailing);
         long last = await PutAndCompactAsync(node);
         await ArchivedAsync(node, last);
         File.Delete(changes);
@@ -84,6 +89,97 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
 
         Assert.Equal(last - 1, RestoredKeys());
         Assert.Equal(BackupError.NotFound, Assert.Throws<BackupException>(() => Catalog().Plan(new RestorePoint(before + 1))).Error);
+    }
+
+    // Defect: the node continued after the truncated file, so no later revision could be restored.
+    [Fact]
+    public async Task Node_RestartsAfterAnInterruptedUpload_ArchivesThoseChangesAgain()
+    {
+        RaftStoreServer node = await StartAsync();
+        await ArchivedAsync(node, 1);
+        long interrupted = await PutAsync(node);
+        await ArchivedAsync(node, interrupted);
+        await node.StopAsync();
+        string path = Path.Combine(Target, Catalog().Changes.First(file => file.Revision == interrupted).Path);
+        Array.ForEach([.. Catalog().Changes.Where(file => file.After == interrupted)], file => File.Delete(Path.Combine(Target, file.Path)));
+        await File.WriteAllBytesAsync(path, (await File.ReadAllBytesAsync(path))[..^70]);
+
+        node = await StartAsync();
+        long last = await PutAsync(node);
+        await ArchivedAsync(node, last);
+
+        Assert.Equal(last - 1, RestoredKeys());
+    }
+
+    // Defect: the node still reported the changes that it had written to the other target.
+    [Fact]
+    public async Task Target_ReplacedByAnOlderOne_GetsTheMissingChanges()
+    {
+        RaftStoreServer node = await StartAsync(("backup-interval", "1s"), ("backup-keep", "1000"));
+        long first = (await ArchivedAsync(node, 1)).Backups[^1].Revision;
+        long last = await PutAsync(node);
+        await StatusAsync(node, "a second backup is taken", status => status.Backups[0].Revision == last);
+        await node.StopAsync();
+        node = await StartAsync();
+        await ArchivedAsync(node, last = await PutAsync(node));
+
+        BackupCatalog catalog = Catalog();
+        foreach (ArchiveFile file in catalog.Changes.Concat(catalog.Backups).Where(file => file.Revision > first))
+        {
+            File.Delete(Path.Combine(Target, file.Path));
+        }
+
+        await Eventually.HoldsAsync("the changes are archived again", () => Task.FromResult(Catalog().Ranges()[^1].LastRevision == last));
+        Assert.Equal(last - 1, RestoredKeys());
+    }
+
+    // Defect: until the new backup was complete, the newest revisions could be restored neither with the key nor without it.
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Encryption_TurnedOnOrOff_ArchivesNothingUntilANewBackupIsComplete(bool isTurnedOn)
+    {
+        string key = Path.Combine(_directory.FullName, "key");
+        await File.WriteAllTextAsync(key, new string('a', 64));
+        (string? before, string? after) = isTurnedOn ? ((string?)null, key) : (key, null);
+        RaftStoreServer node = await StartAsync(KeyFlag(before));
+        await ArchivedAsync(node, 1);
+        for (int i = 0; i < 4; i++)
+        {
+            await ArchivedAsync(node, await PutAsync(node, valueBytes: 1 << 20));
+        }
+
+        await node.StopAsync();
+
+        // At this rate the new backup takes two minutes.
+        node = await StartAsync([.. KeyFlag(after), ("backup-rate", "64KiB")]);
+        await StatusAsync(node, "the other key is reported", status => status.LastError?.Contains("--backup-key-file", StringComparison.Ordinal) == true);
+        long last = await PutAsync(node);
+        await node.StopAsync();
+        Assert.Equal(last - 2, RestoredKeys(before));
+
+        node = await StartAsync(KeyFlag(after));
+        await ArchivedAsync(node, last = await PutAsync(node));
+        Assert.Equal(last - 1, RestoredKeys(after));
+
+        static (string, string)[] KeyFlag(string? path) => path is null ? [] : [("backup-key-file", path)];
+    }
+
+    // Defect: a stopping node archived only changes of keys.
+    [Fact]
+    public async Task Node_StoppedRightAfterAChangeOfSettings_ArchivesIt()
+    {
+        RaftStoreServer node = await StartAsync(("backup-archive-interval", "1h"));
+        await ArchivedAsync(node, 1);
+        await Eventually.HoldsAsync("the settings are archived", () => Task.FromResult(Catalog().Changes.Count > 0));
+
+        using StringContent change = new("""{"readOnly":1}""", null, "application/json");
+        using HttpResponseMessage response = await _client.PatchAsync(new Uri(node.ClientUrls[0], "/v1/cluster/settings"), change);
+        response.EnsureSuccessStatusCode();
+        await node.StopAsync();
+
+        using KvStore store = Restore(keyFile: null);
+        Assert.True(store.Current.Limits.IsReadOnly);
     }
 
     [Fact]
@@ -120,10 +216,11 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
 
     private async Task<RaftStoreServer> StartAsync(params (string Name, string Value)[] flags)
     {
+        string name = Array.Find(flags, flag => flag.Name == "name").Value ?? "";
         RaftStoreServerOptions options = new()
         {
             DataDirectory = "/data",
-            FileSystem = new MemoryFileSystem(),
+            FileSystem = _disks[name] = _disks.GetValueOrDefault(name) ?? new MemoryFileSystem(),
             Flags = { ["backup-to"] = Target, ["backup-archive-interval"] = "100ms" },
         };
         Array.ForEach(flags, flag => options.Flags[flag.Name] = flag.Value);
@@ -153,12 +250,13 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
     }
 
     /// <summary>Puts a new key, so that revision N has N - 1 keys.</summary>
-    private async Task<long> PutAsync(RaftStoreServer node)
+    private async Task<long> PutAsync(RaftStoreServer node, int valueBytes = 0)
     {
         long revision = 0;
         await Eventually.HoldsAsync("a put succeeds", async () =>
         {
-            using HttpResponseMessage response = await _client.PutAsync(new Uri(node.ClientUrls[0], $"/v1/kv/{Guid.NewGuid()}"), null);
+            using ByteArrayContent value = new(RandomNumberGenerator.GetBytes(valueBytes));
+            using HttpResponseMessage response = await _client.PutAsync(new Uri(node.ClientUrls[0], $"/v1/kv/{Guid.NewGuid()}"), value);
             revision = response.IsSuccessStatusCode ? (await response.Content.ReadFromJsonAsync(ApiJson.Default.PutKeyResponse))!.Revision : 0;
             return revision > 0;
         });
@@ -190,7 +288,7 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
         return status;
     }
 
-    private BackupArchive Open() => new(Target, s3Endpoint: null, keyFile: null, CancellationToken.None);
+    private BackupArchive Open(string? keyFile = null) => new(Target, s3Endpoint: null, keyFile, CancellationToken.None);
 
     private BackupCatalog Catalog()
     {
@@ -198,10 +296,15 @@ public sealed class BackupSchedulerTests : IAsyncDisposable
         return archive.List(Assert.Single(archive.ListClusters()));
     }
 
-    private long RestoredKeys()
+    private KvStore Restore(string? keyFile)
     {
-        using BackupArchive archive = Open();
-        using KvStore store = archive.Restore(Catalog().Plan(new RestorePoint()), new RestorePoint(), _ => { }).Store;
+        using BackupArchive archive = Open(keyFile);
+        return archive.Restore(Catalog(), new RestorePoint(), _ => { }).Store;
+    }
+
+    private long RestoredKeys(string? keyFile = null)
+    {
+        using KvStore store = Restore(keyFile);
         return store.Current.KeyCount;
     }
 }

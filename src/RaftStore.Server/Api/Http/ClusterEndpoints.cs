@@ -4,14 +4,17 @@ using RaftStore.Kv;
 using RaftStore.Node;
 using RaftStore.Server.Connections;
 using RaftStore.Server.Middleware;
+using RaftStore.Services.Backup;
 using RaftStore.Services.Memory;
 using NodeStatus = RaftStore.Node.NodeStatus;
 
 namespace RaftStore.Server.Api.Http;
 
 /// <summary><c>/v1/cluster</c> and <c>/v1/status</c>.</summary>
+/// <param name="backups">Null without <c>--backup-to</c>.</param>
 internal sealed class ClusterEndpoints(
-    NodeService host, ServerSettings settings, CommonHeaders common, MemoryService memoryUse, BodyReader bodies, ClientConnections connections)
+    NodeService host, ServerSettings settings, CommonHeaders common, MemoryService memoryUse, BodyReader bodies, ClientConnections connections,
+    BackupScheduler? backups = null)
 {
     private readonly long _startedMs = Environment.TickCount64;
 
@@ -141,6 +144,7 @@ internal sealed class ClusterEndpoints(
             Certificates = [.. host.Certificates.Select(files => new CertificateInfo(files.Purpose, files.Current.NotAfter))],
             Memory = new(memory.ResidentBytes, memory.LimitBytes, showsTotals ? memory.Parts.ToDictionary() : null),
             DisconnectedPeers = host.DisconnectedPeers.Select(member => member.Name).ToArray() is { Length: > 0 } names ? names : null,
+            BackupsFailing = backups?.Error is null ? null : true,
             SyncLatency = new(status.SyncLatency.P50Microseconds, status.SyncLatency.P99Microseconds, status.SyncLatency.MaxMicroseconds),
             Loading = status.Loading is { } loading ? new(loading.LastIncluded.Index, loading.LoadedBytes, loading.LengthBytes) : null,
             Divergence = status.Divergence is { } found ? new(found.Index, found.OwnHash, found.OtherHash, found.HasMajority) : null,

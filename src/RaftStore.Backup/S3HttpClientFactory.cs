@@ -1,0 +1,33 @@
+using Amazon.Runtime;
+
+namespace RaftStore.Backup;
+
+/// <summary>Keeps the AWS SDK's code off the threads that serve sockets.</summary>
+/// <remarks>The server completes socket operations inline, and the SDK parses a response with blocking reads. So a listing that arrives in several packets
+/// would block the connections of clients, and often the thread that must deliver the rest of the listing.</remarks>
+internal sealed class S3HttpClientFactory : HttpClientFactory
+{
+    /// <summary>The longest response that is not an object. A listing of 1,000 files has less than 1 MiB.</summary>
+    private const int MaxResponseBytes = 4 << 20;
+
+    public override HttpClient CreateHttpClient(IClientConfig clientConfig) =>
+        new(new BufferingHandler { InnerHandler = new SocketsHttpHandler { AllowAutoRedirect = false } });
+
+    private sealed class BufferingHandler : DelegatingHandler
+    {
+        protected override async Task<HttpResponseMessage> SendAsync(HttpRequestMessage request, CancellationToken cancellationToken)
+        {
+            HttpResponseMessage response = await base.SendAsync(request, cancellationToken);
+
+            // The SDK does not read an object's bytes. The response to HEAD has only the object's length.
+            if (request.Method != HttpMethod.Head && !(request.Headers.Contains("Range") && response.IsSuccessStatusCode))
+            {
+                await response.Content.LoadIntoBufferAsync(MaxResponseBytes, cancellationToken);
+            }
+
+            // Continues on the thread pool.
+            await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+            return response;
+        }
+    }
+}
