@@ -62,9 +62,9 @@ public class TreeBenchmarks
     private void Put()
     {
         byte[] key = _keys[Next()];
-        VersionedKey was = _store.Find(key);
+        KeyLookupResult was = _store.Find(key);
         _revision++;
-        _store.Append(was, key, _value, new VersionStamp(was.Live?.CreateRevision ?? _revision, _revision, (was.Live?.Version ?? 0) + 1, 0, 0));
+        _store.Append(was, key, _value, new VersionMetadata(was.Live?.CreateRevision ?? _revision, _revision, (was.Live?.Version ?? 0) + 1, 0, 0));
     }
 
     private int Next()

@@ -72,7 +72,7 @@ internal sealed class RaftStoreNode : IContender
     public Task StartAsync()
     {
         _runtime.Start();
-        _transport.Start(new PeerEvents(_replica.Receive, _replica.PeerConnected, _replica.PeerLost, _ => { }), _replica.Status.Configuration);
+        _transport.Start(new PeerCallbacks(_replica.Receive, _replica.PeerConnected, _replica.PeerLost, _ => { }), _replica.Status.Configuration);
         _reception.Open(_transport);
         _listener.Start();
         return Task.CompletedTask;

@@ -62,7 +62,7 @@ internal sealed class DirectoryTarget(string root, IFileSystem files) : BackupTa
         string temporary = Path.Combine(cluster, Path.GetRandomFileName() + TemporarySuffix);
         try
         {
-            using (GrowingFile file = new(files.Open(temporary, FileOpenMode.CreateNew)))
+            using (PeriodicSyncWriter file = new(files.Open(temporary, FileOpenMode.CreateNew)))
             {
                 write(file.Append);
                 file.DataSync();

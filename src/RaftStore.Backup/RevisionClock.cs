@@ -12,7 +12,7 @@ public sealed class RevisionClock
     private const int MaxPeriods = 64;
 
     private readonly Lock _gate = new();
-    private Period[] _periods = [];
+    private TermOffset[] _periods = [];
     private (long Revision, long ClusterTimeMs) _last = (0, -1);
 
     /// <summary>Records the node's state, if an entry was applied since the last call. Frequent calls make the times more exact.</summary>
@@ -30,7 +30,7 @@ public sealed class RevisionClock
             long offsetMs = nowMs - clusterTimeMs;
             if (_periods is not [.., var current] || current.Term != term || offsetMs > current.OffsetMs + MaxDelayMs)
             {
-                _periods = [.. _periods.TakeLast(MaxPeriods - 1), new Period(_last.Revision + 1, term, offsetMs)];
+                _periods = [.. _periods.TakeLast(MaxPeriods - 1), new TermOffset(_last.Revision + 1, term, offsetMs)];
             }
             else if (offsetMs < current.OffsetMs)
             {
@@ -44,7 +44,7 @@ public sealed class RevisionClock
     /// <summary>When a change was made, in milliseconds since 1970. Needs at least one sample.</summary>
     public long TimeOf(long revision, long clusterTimeMs)
     {
-        Period[] periods = Volatile.Read(ref _periods);
+        TermOffset[] periods = Volatile.Read(ref _periods);
         int index = periods.Length - 1;
         while (index > 0 && periods[index].FirstRevision > revision)
         {
@@ -54,5 +54,5 @@ public sealed class RevisionClock
         return clusterTimeMs + periods[index].OffsetMs;
     }
 
-    private readonly record struct Period(long FirstRevision, long Term, long OffsetMs);
+    private readonly record struct TermOffset(long FirstRevision, long Term, long OffsetMs);
 }

@@ -45,13 +45,13 @@ internal sealed class S3Target(string bucket, string prefix, Uri? endpoint, Canc
 
     public override void Write(string path, Action<SnapshotSink> write)
     {
-        using Upload upload = new(this, prefix + path);
+        using S3Upload upload = new(this, prefix + path);
         write(upload.Append);
         upload.Complete();
     }
 
     public override IReadableFile Open(string path) =>
-        new Download(this, prefix + path, Send(token => Client.GetObjectMetadataAsync(bucket, prefix + path, token)).ContentLength);
+        new S3Download(this, prefix + path, Send(token => Client.GetObjectMetadataAsync(bucket, prefix + path, token)).ContentLength);
 
     public override void Delete(string path) => Send(token => Client.DeleteObjectAsync(bucket, prefix + path, token));
 
@@ -123,7 +123,7 @@ internal sealed class S3Target(string bucket, string prefix, Uri? endpoint, Canc
     }
 
     /// <summary>Uploads a file of unknown length: in one request if it fits into a part, otherwise as a multipart upload.</summary>
-    private sealed class Upload(S3Target target, string key) : IDisposable
+    private sealed class S3Upload(S3Target target, string key) : IDisposable
     {
         private readonly List<PartETag> _parts = [];
         private byte[] _buffer = ArrayPool<byte>.Shared.Rent(PartBytes);
@@ -200,7 +200,7 @@ internal sealed class S3Target(string bucket, string prefix, Uri? endpoint, Canc
     }
 
     /// <summary>Reads an object one range at a time, so that no connection stays open while the reader pauses.</summary>
-    private sealed class Download(S3Target target, string key, long lengthBytes) : IReadableFile
+    private sealed class S3Download(S3Target target, string key, long lengthBytes) : IReadableFile
     {
         private byte[]? _window = ArrayPool<byte>.Shared.Rent(WindowBytes);
         private long _start = -1;

@@ -5,7 +5,7 @@ namespace RaftStore.Client;
 /// <remarks>Not thread-safe.</remarks>
 internal sealed class HedgedRequest
 {
-    private readonly List<(int Endpoint, Task<Attempt> Attempt)> _running = [];
+    private readonly List<(int Endpoint, Task<AttemptResult> Attempt)> _running = [];
 
     /// <summary>Whether no attempt is running.</summary>
     public bool IsEmpty => _running.Count == 0;
@@ -13,10 +13,10 @@ internal sealed class HedgedRequest
     /// <summary>Whether an attempt at that endpoint is running.</summary>
     public bool Includes(int endpoint) => _running.Exists(running => running.Endpoint == endpoint);
 
-    public void Add(int endpoint, Task<Attempt> attempt) => _running.Add((endpoint, attempt));
+    public void Add(int endpoint, Task<AttemptResult> attempt) => _running.Add((endpoint, attempt));
 
     /// <summary>Waits for an attempt to end and removes it; null if none ends in time.</summary>
-    public async Task<(int Endpoint, Attempt Attempt)?> FirstAsync(TimeSpan timeout, CancellationToken cancellationToken)
+    public async Task<(int Endpoint, AttemptResult Attempt)?> FirstAsync(TimeSpan timeout, CancellationToken cancellationToken)
     {
         using var limit = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         Task timer = Task.Delay(timeout, limit.Token);
@@ -30,7 +30,7 @@ internal sealed class HedgedRequest
 
         await limit.CancelAsync();
         int index = _running.FindIndex(running => running.Attempt == first);
-        (int endpoint, Task<Attempt> attempt) = _running[index];
+        (int endpoint, Task<AttemptResult> attempt) = _running[index];
         _running.RemoveAt(index);
         return (endpoint, await attempt);
 #pragma warning restore VSTHRD003

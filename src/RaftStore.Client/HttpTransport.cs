@@ -42,7 +42,7 @@ internal sealed class HttpTransport : IDisposable
     public void Dispose() => _http.Dispose();
 
     /// <summary>Sends the request once. Errors are returned, not thrown.</summary>
-    public async Task<Attempt> SendAsync(Uri endpoint, ApiRequest call, CancellationToken cancellationToken)
+    public async Task<AttemptResult> SendAsync(Uri endpoint, ApiRequest call, CancellationToken cancellationToken)
     {
         using HttpRequestMessage request = Request(endpoint, call);
         TrackedContent? content = call.IsWrite || !call.Body.IsEmpty ? new TrackedContent(call.Body) : null;
@@ -73,17 +73,17 @@ internal sealed class HttpTransport : IDisposable
             using HttpResponseMessage message = await _http.SendAsync(request, cancellationToken);
             ApiResponse response = await ApiResponse.ReadAsync(message, call, endpoint, _maxResponseBytes, cancellationToken);
             response.Elapsed = Stopwatch.GetElapsedTime(startedAt);
-            return new Attempt(response);
+            return new AttemptResult(response);
         }
         catch (Exception e) when (e is HttpRequestException or IOException or OperationCanceledException)
         {
-            return new Attempt(e, content?.Began ?? !NeverConnected(e), e is OperationCanceledException);
+            return new AttemptResult(e, content?.Began ?? !NeverConnected(e), e is OperationCanceledException);
         }
     }
 
     /// <summary>Sends the request once. If the status is 200, the caller reads the body and disposes of the message.</summary>
     /// <returns>The response message if the status is 200; otherwise null and the result of the attempt.</returns>
-    public async Task<(HttpResponseMessage? Message, Attempt Attempt)> BeginAsync(Uri endpoint, ApiRequest call, CancellationToken cancellationToken)
+    public async Task<(HttpResponseMessage? Message, AttemptResult Attempt)> BeginAsync(Uri endpoint, ApiRequest call, CancellationToken cancellationToken)
     {
         using HttpRequestMessage request = Request(endpoint, call);
         HttpResponseMessage? message = null;
@@ -97,12 +97,12 @@ internal sealed class HttpTransport : IDisposable
 
             ApiResponse response = await ApiResponse.ReadAsync(message, call, endpoint, _maxResponseBytes, cancellationToken);
             message.Dispose();
-            return (null, new Attempt(response));
+            return (null, new AttemptResult(response));
         }
         catch (Exception e) when (e is HttpRequestException or IOException or OperationCanceledException)
         {
             message?.Dispose();
-            return (null, new Attempt(e, !NeverConnected(e), e is OperationCanceledException));
+            return (null, new AttemptResult(e, !NeverConnected(e), e is OperationCanceledException));
         }
     }
 

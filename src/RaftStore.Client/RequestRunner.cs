@@ -11,14 +11,14 @@ internal sealed class RequestRunner : IDisposable
     private readonly RaftStoreClientOptions _options;
     private readonly EndpointSet _endpoints;
     private readonly HttpTransport _transport;
-    private readonly ClusterPin _cluster;
+    private readonly ClusterIdGuard _cluster;
 
     public RequestRunner(RaftStoreClientOptions options)
     {
         _options = options;
         _endpoints = new EndpointSet(options.Endpoints);
         _transport = new HttpTransport(options);
-        _cluster = new ClusterPin(options, _transport, _endpoints);
+        _cluster = new ClusterIdGuard(options, _transport, _endpoints);
     }
 
     public void Dispose() => _transport.Dispose();
@@ -35,7 +35,7 @@ internal sealed class RequestRunner : IDisposable
             if (await _cluster.PrepareAsync(call, deadline.Token) is { } timedOut)
             {
                 cancellationToken.ThrowIfCancellationRequested();
-                var failure = new FailureLog();
+                var failure = new FailedAttempts();
                 failure.Add(_endpoints.All[0], timedOut);
                 throw failure.GiveUp(call);
             }
@@ -72,7 +72,7 @@ internal sealed class RequestRunner : IDisposable
         long startedAt = Environment.TickCount64;
         var rounds = new RoundRobin(endpoints.All.Length, endpoints.First(call.PrefersLeader));
         var hedged = new HedgedRequest();
-        var failure = new FailureLog();
+        var failure = new FailedAttempts();
         var backoff = new Backoff(_options.RetryDelay, MaxRetryDelayGrowth);
         int unreachableRounds = 0;
         int hinted = -1;
@@ -139,7 +139,7 @@ internal sealed class RequestRunner : IDisposable
 
     /// <summary>Returns the response if it is final. Otherwise returns null, and sets <paramref name="hinted"/> to the endpoint to try next.</summary>
     /// <exception cref="RaftStoreException">A node may have received a write but did not respond.</exception>
-    private static ApiResponse? Evaluate(ApiRequest call, EndpointSet endpoints, int endpoint, Attempt attempt, FailureLog failure, out int hinted)
+    private static ApiResponse? Evaluate(ApiRequest call, EndpointSet endpoints, int endpoint, AttemptResult attempt, FailedAttempts failure, out int hinted)
     {
         hinted = -1;
         if (attempt.Response is { IsOfAnotherCluster: false } response)

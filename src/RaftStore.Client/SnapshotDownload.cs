@@ -1,7 +1,7 @@
 namespace RaftStore.Client;
 
 /// <summary>Downloads one snapshot from the first node that can send it.</summary>
-internal sealed class SnapshotDownload(RaftStoreClientOptions options, ClusterPin cluster, EndpointSet endpoints, string target)
+internal sealed class SnapshotDownload(RaftStoreClientOptions options, ClusterIdGuard cluster, EndpointSet endpoints, string target)
 {
     private const int BufferBytes = 256 << 10;
 

@@ -1,12 +1,12 @@
 namespace RaftStore.Client;
 
 /// <summary>Opens a streamed response (a list, a watch or a snapshot) on the first node that sends it.</summary>
-internal sealed class StreamOpener(RaftStoreClientOptions options, ClusterPin cluster, EndpointSet endpoints)
+internal sealed class StreamOpener(RaftStoreClientOptions options, ClusterIdGuard cluster, EndpointSet endpoints)
 {
     /// <summary>The maximum backoff between rounds, as a multiple of <see cref="RaftStoreClientOptions.RetryDelay"/>.</summary>
     private const int MaxRetryDelayGrowth = 16;
 
-    private readonly FailureLog _failure = new();
+    private readonly FailedAttempts _failure = new();
 
     /// <summary>The value of the Accept header; null for the route's default.</summary>
     public string? Accept { get; init; }
@@ -58,7 +58,7 @@ internal sealed class StreamOpener(RaftStoreClientOptions options, ClusterPin cl
             timeout.CancelAfter(options.HedgingDelay);
         }
 
-        (HttpResponseMessage? message, Attempt attempt) = await cluster.BeginAsync(endpoint, call, timeout.Token);
+        (HttpResponseMessage? message, AttemptResult attempt) = await cluster.BeginAsync(endpoint, call, timeout.Token);
         if (message is not null)
         {
             return message;

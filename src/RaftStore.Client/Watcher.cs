@@ -6,7 +6,7 @@ namespace RaftStore.Client;
 
 /// <summary>Reads one watch, and continues on another node if the connection breaks.</summary>
 /// <param name="target">The request target without <c>from_revision</c>. It must already have at least one query parameter.</param>
-internal sealed class Watcher(RaftStoreClientOptions options, ClusterPin cluster, EndpointSet endpoints, string target)
+internal sealed class Watcher(RaftStoreClientOptions options, ClusterIdGuard cluster, EndpointSet endpoints, string target)
 {
     /// <summary>How often a node sends a progress message even if nothing changes.</summary>
     public const string ProgressInterval = "3s";

@@ -3,7 +3,7 @@ namespace RaftStore.Client;
 /// <summary>A condition on a key. It is checked at the moment when the write is applied.</summary>
 public readonly record struct WriteCondition
 {
-    private enum Kind
+    private enum ConditionKind
     {
         None,
         Revision,
@@ -11,10 +11,10 @@ public readonly record struct WriteCondition
         Absent,
     }
 
-    private readonly Kind _kind;
+    private readonly ConditionKind _kind;
     private readonly long _modRevision;
 
-    private WriteCondition(Kind kind, long modRevision = 0)
+    private WriteCondition(ConditionKind kind, long modRevision = 0)
     {
         _kind = kind;
         _modRevision = modRevision;
@@ -24,25 +24,25 @@ public readonly record struct WriteCondition
     public static WriteCondition None => default;
 
     /// <summary>The key exists.</summary>
-    public static WriteCondition IfExists => new(Kind.Exists);
+    public static WriteCondition IfExists => new(ConditionKind.Exists);
 
     /// <summary>The key does not exist.</summary>
-    public static WriteCondition IfAbsent => new(Kind.Absent);
+    public static WriteCondition IfAbsent => new(ConditionKind.Absent);
 
     /// <summary>The key was last changed by <paramref name="modRevision"/>; 0 means that it does not exist.</summary>
     /// <exception cref="ArgumentOutOfRangeException">The revision is negative.</exception>
     public static WriteCondition IfRevision(long modRevision)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(modRevision);
-        return new WriteCondition(Kind.Revision, modRevision);
+        return new WriteCondition(ConditionKind.Revision, modRevision);
     }
 
     internal (string Name, string Value)? Header => _kind switch
     {
-        Kind.None => null,
-        Kind.Revision => ("If-Match", $"\"{_modRevision.ToString(CultureInfo.InvariantCulture)}\""),
-        Kind.Exists => ("If-Match", "*"),
-        Kind.Absent => ("If-None-Match", "*"),
+        ConditionKind.None => null,
+        ConditionKind.Revision => ("If-Match", $"\"{_modRevision.ToString(CultureInfo.InvariantCulture)}\""),
+        ConditionKind.Exists => ("If-Match", "*"),
+        ConditionKind.Absent => ("If-None-Match", "*"),
         _ => throw new InvalidOperationException($"unknown condition {_kind}"),
     };
 }

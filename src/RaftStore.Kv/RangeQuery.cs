@@ -22,7 +22,7 @@ public enum ItemOrder : byte
 /// <summary>Bounds on a revision; 0 means no bound.</summary>
 /// <param name="Min">The lowest revision; inclusive.</param>
 /// <param name="Max">The highest revision; inclusive.</param>
-public readonly record struct RevisionLimits(long Min, long Max)
+public readonly record struct RevisionBounds(long Min, long Max)
 {
     /// <summary>True if a revision is within the bounds.</summary>
     internal bool Allow(long revision) => revision >= Min && (Max == 0 || revision <= Max);
@@ -54,10 +54,10 @@ public readonly record struct RangeQuery(KeyRange Range)
     public bool IsDescending { get; init; }
 
     /// <summary>Selects only items whose create revision is within these bounds.</summary>
-    public RevisionLimits Created { get; init; }
+    public RevisionBounds Created { get; init; }
 
     /// <summary>Selects only items whose mod revision is within these bounds.</summary>
-    public RevisionLimits Modified { get; init; }
+    public RevisionBounds Modified { get; init; }
 
     /// <summary>True if the query reads the current keys in ascending order without filters, so that a scan can stop at the limit.</summary>
     public bool IsSimple => Revision == 0 && Order == ItemOrder.Key && !IsDescending && Created == default && Modified == default;

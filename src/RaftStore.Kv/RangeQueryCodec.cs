@@ -87,8 +87,8 @@ internal static class RangeQueryCodec
             CountOnly = (bytes[2] & CountOnlyFlag) != 0,
             Order = (ItemOrder)(bytes[2] >> OrderShift),
             IsDescending = (bytes[2] & DescendingFlag) != 0,
-            Created = new RevisionLimits(NumberAt(bytes, 1), NumberAt(bytes, 2)),
-            Modified = new RevisionLimits(NumberAt(bytes, 3), NumberAt(bytes, 4)),
+            Created = new RevisionBounds(NumberAt(bytes, 1), NumberAt(bytes, 2)),
+            Modified = new RevisionBounds(NumberAt(bytes, 3), NumberAt(bytes, 4)),
         };
         return null;
     }

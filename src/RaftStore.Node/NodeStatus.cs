@@ -59,7 +59,7 @@ public sealed record NodeStatus
     public DamagedLog? DamagedLog { get; init; }
 
     /// <summary>The snapshot that is being loaded; null if no load is in progress.</summary>
-    public SnapshotLoad? Loading { get; init; }
+    public SnapshotLoadStatus? Loading { get; init; }
 
     /// <summary>The progress of this node's repair.</summary>
     public RepairStatus Repair { get; init; }
@@ -121,4 +121,4 @@ public sealed record DivergenceReport(long Index, string OwnHash, string OtherHa
 /// <param name="LastIncluded">The last entry in the snapshot.</param>
 /// <param name="LoadedBytes">Bytes of the snapshot loaded so far.</param>
 /// <param name="LengthBytes">The snapshot's length in bytes.</param>
-public sealed record SnapshotLoad(EntryId LastIncluded, long LoadedBytes, long LengthBytes);
+public sealed record SnapshotLoadStatus(EntryId LastIncluded, long LoadedBytes, long LengthBytes);

@@ -41,7 +41,7 @@ if (numbers.TryGetValue("--seed", out ulong seed))
 
 ulong runs = numbers.GetValueOrDefault("--seeds", DefaultRuns);
 return runs > 0
-    ? SeedBatch.Run(numbers.GetValueOrDefault("--first", 1UL), runs, Console.Out, Console.Error, "scripts/simulate.sh --seed")
+    ? SeedBatchRunner.Run(numbers.GetValueOrDefault("--first", 1UL), runs, Console.Out, Console.Error, "scripts/simulate.sh --seed")
     : Refuse("--seeds must be at least 1");
 
 static int Refuse(string why)

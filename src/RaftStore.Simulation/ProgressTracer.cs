@@ -4,7 +4,7 @@ using RaftStore.Simulation.Machines;
 namespace RaftStore.Simulation;
 
 /// <summary>Reports the cluster's progress once per virtual second, so that the trace shows more than faults.</summary>
-internal sealed class ProgressTracer(World world, Workload workload)
+internal sealed class ProgressTracer(SimulatedWorld world, Workload workload)
 {
     private const long EveryUs = 1_000_000;
 

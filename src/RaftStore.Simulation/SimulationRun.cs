@@ -12,7 +12,7 @@ namespace RaftStore.Simulation;
 
 /// <summary>One run: machines, network, clients and nemesis on one event heap. The first phase has faults, and only safety is required. Then everything is
 /// healed: every pending request must finish, and all states must converge.</summary>
-internal sealed class SimulationRun : World
+internal sealed class SimulationRun : SimulatedWorld
 {
     private const long MaxHealedUs = 60_000_000;
 
@@ -87,7 +87,7 @@ internal sealed class SimulationRun : World
         long endUs = Events.NowUs + MaxHealedUs;
         RunUntil(() => Events.NowUs >= endUs || (_workload.IsFinished && PendingWork().Length == 0));
         _workload.CheckHistory();
-        Require.That(_workload.IsFinished && PendingWork().Length == 0,
+        SimAssert.That(_workload.IsFinished && PendingWork().Length == 0,
             $"the cluster has not converged a minute after everything was healed: {PendingWork()}, {string.Join("; ", Machines.Select(Describe))}");
         _invariants.Model.CheckResponses();
         _workload.FinishWatches();

@@ -52,7 +52,7 @@ public static class Simulator
         { BrokenRule = broken };
     }
 
-    private static string Describe(World world, string broken, Exception exception)
+    private static string Describe(SimulatedWorld world, string broken, Exception exception)
     {
         string story = string.Join(Environment.NewLine, world.Trace.LastLines);
         Exception? origin = exception is SimulationFailureException ? exception.InnerException : exception;

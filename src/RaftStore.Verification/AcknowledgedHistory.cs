@@ -6,8 +6,8 @@ namespace RaftStore.Verification;
 public sealed class AcknowledgedHistory
 {
     private readonly Lock _lock = new();
-    private readonly List<Write> _writes = [];
-    private readonly List<Read> _reads = [];
+    private readonly List<RecordedWrite> _writes = [];
+    private readonly List<RecordedRead> _reads = [];
     private long _revisionObserved;
 
     /// <summary>The number of operations recorded with a known outcome.</summary>
@@ -40,7 +40,7 @@ public sealed class AcknowledgedHistory
     {
         lock (_lock)
         {
-            _writes.Add(new Write(key, value, revision, begun));
+            _writes.Add(new RecordedWrite(key, value, revision, begun));
             _revisionObserved = Math.Max(_revisionObserved, revision);
         }
     }
@@ -50,7 +50,7 @@ public sealed class AcknowledgedHistory
     {
         lock (_lock)
         {
-            _writes.Add(new Write(key, value, -1, -1));
+            _writes.Add(new RecordedWrite(key, value, -1, -1));
         }
     }
 
@@ -63,7 +63,7 @@ public sealed class AcknowledgedHistory
     {
         lock (_lock)
         {
-            _reads.Add(new Read(key, value, modRevision, storeRevision, begun));
+            _reads.Add(new RecordedRead(key, value, modRevision, storeRevision, begun));
             _revisionObserved = Math.Max(_revisionObserved, storeRevision);
         }
     }
@@ -76,11 +76,11 @@ public sealed class AcknowledgedHistory
         {
             List<string> violations = [];
             CheckResponseOrder(violations);
-            ILookup<string, Write> writes = _writes.ToLookup(write => write.Key, StringComparer.Ordinal);
-            foreach (IGrouping<string, Read> reads in _reads.GroupBy(read => read.Key, StringComparer.Ordinal))
+            ILookup<string, RecordedWrite> writes = _writes.ToLookup(write => write.Key, StringComparer.Ordinal);
+            foreach (IGrouping<string, RecordedRead> reads in _reads.GroupBy(read => read.Key, StringComparer.Ordinal))
             {
                 KeyWrites key = new([.. writes[reads.Key]]);
-                foreach (Read read in reads)
+                foreach (RecordedRead read in reads)
                 {
                     if (key.Explain(read) is { } problem)
                     {
@@ -95,7 +95,7 @@ public sealed class AcknowledgedHistory
 
     private void CheckResponseOrder(List<string> violations)
     {
-        foreach (Write write in _writes)
+        foreach (RecordedWrite write in _writes)
         {
             // A delete of a missing key creates no revision, so its response may repeat the previous revision.
             if (write.Revision >= 0 && (write.Value is null ? write.Revision < write.Begun : write.Revision <= write.Begun))
@@ -106,7 +106,7 @@ public sealed class AcknowledgedHistory
             }
         }
 
-        foreach (IGrouping<long, Write> same in _writes.Where(write => write is { Revision: >= 0, Value: not null }).GroupBy(write => write.Revision))
+        foreach (IGrouping<long, RecordedWrite> same in _writes.Where(write => write is { Revision: >= 0, Value: not null }).GroupBy(write => write.Revision))
         {
             if (same.Count() > 1)
             {
@@ -115,27 +115,27 @@ public sealed class AcknowledgedHistory
             }
         }
 
-        foreach (Read read in _reads.Where(read => read.StoreRevision < read.Begun))
+        foreach (RecordedRead read in _reads.Where(read => read.StoreRevision < read.Begun))
         {
             violations.Add($"a read of {read.Key} saw revision {read.StoreRevision}, although revision {read.Begun} had been returned before it began");
         }
     }
 
-    private sealed record Write(string Key, string? Value, long Revision, long Begun);
+    private sealed record RecordedWrite(string Key, string? Value, long Revision, long Begun);
 
-    private sealed record Read(string Key, string? Value, long ModRevision, long StoreRevision, long Begun);
+    private sealed record RecordedRead(string Key, string? Value, long ModRevision, long StoreRevision, long Begun);
 
     /// <summary>The writes of one key: acknowledged writes by revision, and writes with an unknown outcome.</summary>
     private sealed class KeyWrites
     {
-        private readonly List<Write> _acknowledged;
+        private readonly List<RecordedWrite> _acknowledged;
         private readonly HashSet<string> _unknownValues = new(StringComparer.Ordinal);
         private readonly bool _hasUnknownDelete;
 
-        public KeyWrites(List<Write> writes)
+        public KeyWrites(List<RecordedWrite> writes)
         {
             _acknowledged = [.. writes.Where(write => write.Revision >= 0).OrderBy(write => write.Revision)];
-            foreach (Write write in writes.Where(write => write.Revision < 0))
+            foreach (RecordedWrite write in writes.Where(write => write.Revision < 0))
             {
                 _hasUnknownDelete |= write.Value is null;
                 if (write.Value is not null)
@@ -145,9 +145,9 @@ public sealed class AcknowledgedHistory
             }
         }
 
-        public string? Explain(Read read)
+        public string? Explain(RecordedRead read)
         {
-            Write? newest = NewestUpTo(read.StoreRevision);
+            RecordedWrite? newest = NewestUpTo(read.StoreRevision);
             if (read.Value is null)
             {
                 return newest?.Value is null || _hasUnknownDelete
@@ -166,7 +166,7 @@ public sealed class AcknowledgedHistory
             return isExplained ? null : $"{read.Key} had {read.Value} of revision {read.ModRevision}, which no write explains";
         }
 
-        private Write? NewestUpTo(long revision)
+        private RecordedWrite? NewestUpTo(long revision)
         {
             int low = 0;
             int high = _acknowledged.Count;

@@ -152,13 +152,13 @@ internal sealed class HistoryCheck
         }
 
         LinearizationSearch search = new(problem, new SearchLimits(_options.MaxSteps, _options.MaxMemoryBytes, IsOver));
-        SearchEnd end = search.Run();
+        SearchOutcome end = search.Run();
         _steps += search.Steps;
-        if (end == SearchEnd.GaveUp)
+        if (end == SearchOutcome.GaveUp)
         {
             _givenUp.Add(facts.Key);
         }
-        else if (end == SearchEnd.None)
+        else if (end == SearchOutcome.None)
         {
             ReportMinimal(facts, null);
         }

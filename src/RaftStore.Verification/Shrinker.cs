@@ -65,7 +65,7 @@ internal sealed class Shrinker(string key, CheckOptions options)
     /// <summary>Drops the revision floors if the history still fails without them. A floor orders an operation after earlier responses for any key.</summary>
     private KeyEvent[] WithoutFloors(KeyEvent[] kept, KeyEvent[] all)
     {
-        KeyEvent[] blank = [.. kept.Select(entry => entry with { Floor = Floor.None })];
+        KeyEvent[] blank = [.. kept.Select(entry => entry with { Floor = RevisionLowerBound.None })];
         return IsBad(blank, Others(all, blank)) ? blank : kept;
     }
 
@@ -73,7 +73,7 @@ internal sealed class Shrinker(string key, CheckOptions options)
     {
         // Plain reads and writes are easier to understand, so the other operations are removed first.
         foreach (Func<KeyEvent, bool> isObscure in new Func<KeyEvent,
-            bool>[] { entry => entry.Source.IsRange, entry => entry.IsPast, entry => entry.Source.IsWrite && entry.Effect == Effect.None })
+            bool>[] { entry => entry.Source.IsRange, entry => entry.IsPast, entry => entry.Source.IsWrite && entry.Effect == KeyEffect.None })
         {
             KeyEvent[] rest = [.. kept.Where(entry => !isObscure(entry))];
             kept = rest.Length > 0 && rest.Length < kept.Length && !IsTimeUp && IsBad(rest, Others(all, rest)) ? rest : kept;
@@ -139,14 +139,14 @@ internal sealed class Shrinker(string key, CheckOptions options)
 
         search = new LinearizationSearch(problem,
             new SearchLimits(options.MaxShrinkSteps, options.MaxMemoryBytes, () => IsTimeUp && options.ShrinkTimeout > TimeSpan.Zero));
-        return search.Run() == SearchEnd.None;
+        return search.Run() == SearchOutcome.None;
     }
 
     private Violation Describe(KeyEvent[] kept, KeyEvent[] all, bool isShortest)
     {
         for (int i = 0; i < kept.Length && isShortest; i++)
         {
-            KeyEvent[] blank = [.. kept[..i], kept[i] with { Floor = Floor.None }, .. kept[(i + 1)..]];
+            KeyEvent[] blank = [.. kept[..i], kept[i] with { Floor = RevisionLowerBound.None }, .. kept[(i + 1)..]];
             kept = kept[i].Floor.By is not null && IsBad(blank, Others(all, blank)) ? blank : kept;
         }
 

@@ -38,7 +38,8 @@ public sealed class ReferenceTests
     {
         var page = new StringBuilder("# kvctl\n\n<!-- Generated from the command tree by tests/Kvctl.Tests/ReferenceTests.cs. Do not edit. -->\n\n");
         page.Append(Paragraphs(root.Description!));
-        page.Append(Words.Wrap("Commands: " + string.Join(", ", root.Subcommands.Select(child => $"[{child.Name}](#kvctl-{child.Name})")) + ".", LineWidth));
+        page.Append(TextFormat.Wrap(
+            "Commands: " + string.Join(", ", root.Subcommands.Select(child => $"[{child.Name}](#kvctl-{child.Name})")) + ".", LineWidth));
         page.Append("\n\n## Global options\n\n").Append(Parameters(root));
         foreach (Command command in Descendants(root))
         {
@@ -58,7 +59,7 @@ public sealed class ReferenceTests
 
     /// <summary>A paragraph that is indented or has several lines is an example, and becomes a code block.</summary>
     private static string Paragraphs(string text) => string.Concat(text.ReplaceLineEndings("\n").Split("\n\n").Select(paragraph =>
-        (paragraph.StartsWith(' ') || paragraph.Contains('\n') ? $"```text\n{paragraph}\n```" : Words.Wrap(Escaped(paragraph), LineWidth)) + "\n\n"));
+        (paragraph.StartsWith(' ') || paragraph.Contains('\n') ? $"```text\n{paragraph}\n```" : TextFormat.Wrap(Escaped(paragraph), LineWidth)) + "\n\n"));
 
     private static string Parameters(Command command)
     {
@@ -73,7 +74,7 @@ public sealed class ReferenceTests
         return items.Length == 0 ? "" : string.Concat(items) + "\n";
     }
 
-    private static string Item(string name, string? description, object? defaultValue) => Words.Wrap(
+    private static string Item(string name, string? description, object? defaultValue) => TextFormat.Wrap(
         $"- `{name}`: {Escaped(description!)}{(defaultValue is null or "" or bool ? "" : $" Default: `{defaultValue}`.")}", LineWidth - 2)
         .Replace("\n", "\n  ") + "\n";
 

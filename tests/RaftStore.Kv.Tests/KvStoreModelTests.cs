@@ -199,7 +199,7 @@ public sealed class KvStoreModelTests
     private static void CompareQueries(KvView view, RangeQuery query, int limit)
     {
         List<KvItem> all = view.List(query.Range, query.Revision, int.MaxValue, reverse: false).Items;
-        query = query with { Limit = limit, Created = new RevisionLimits(query.Revision / 4, 0), Modified = new RevisionLimits(0, query.Revision - 1) };
+        query = query with { Limit = limit, Created = new RevisionBounds(query.Revision / 4, 0), Modified = new RevisionBounds(0, query.Revision - 1) };
         KvItem[] allowed = [.. all.Where(item => item.CreateRevision >= query.Revision / 4 && item.ModRevision < query.Revision)];
         foreach (ItemOrder order in Enum.GetValues<ItemOrder>())
         {

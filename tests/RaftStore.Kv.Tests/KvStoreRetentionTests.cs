@@ -153,10 +153,10 @@ public sealed class KvStoreRetentionTests
         Assert.Equal(new KvResult(KvStatus.Done, 21, 0, 0, null), result);
         KvView after = store.Current;
         Assert.Equal((16, 21, 2), (after.CompactedRevision, after.Revision, state.DroppedRevision));
-        Assert.Equal(RevisionReadability.Compacted, after.ReadabilityOf(15));
-        Assert.Equal(RevisionReadability.Readable, after.ReadabilityOf(16));
-        Assert.Equal(RevisionReadability.Readable, after.ReadabilityOf(21));
-        Assert.Equal(RevisionReadability.Future, after.ReadabilityOf(22));
+        Assert.Equal(RevisionAvailability.Compacted, after.ReadabilityOf(15));
+        Assert.Equal(RevisionAvailability.Readable, after.ReadabilityOf(16));
+        Assert.Equal(RevisionAvailability.Readable, after.ReadabilityOf(21));
+        Assert.Equal(RevisionAvailability.Future, after.ReadabilityOf(22));
         Assert.Throws<ArgumentOutOfRangeException>(() => after.TryGet("odd"u8, 15, out _));
         Assert.True(store.HasBacklog());
 

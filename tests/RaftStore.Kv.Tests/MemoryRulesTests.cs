@@ -113,7 +113,7 @@ public sealed class MemoryRulesTests : IDisposable
     public void Lease_WithMoreThanTenThousandKeys_EndsInOneRevision()
     {
         Apply(new GrantLeaseCommand(7, KvLease.MaxTtlMs).Encode());
-        Fill(12_000, valueBytes: 1, PutLease.Of(7));
+        Fill(12_000, valueBytes: 1, LeaseBinding.Of(7));
         Assert.Equal(View.UsedBytes, SnapshotBytes.Load(SnapshotBytes.Write(View)).Current.UsedBytes);
         long revision = View.Revision;
 
@@ -222,7 +222,7 @@ public sealed class MemoryRulesTests : IDisposable
         Assert.InRange(_store.MemoryBytes / puts.Length, 107, 107 + 48);
     }
 
-    private void Fill(int count, int valueBytes, PutLease lease = default)
+    private void Fill(int count, int valueBytes, LeaseBinding lease = default)
     {
         for (int i = 0; i < count; i++)
         {

@@ -65,7 +65,7 @@ public sealed class RulesVersionTests
     {
         EnableAuth(rules);
         Apply(Eve, new GrantLeaseCommand(7, KvLease.MaxTtlMs).Encode());
-        Apply(Ada, new PutCommand("a"u8, "v"u8, KvCondition.None, false, PutLease.Of(7)).Encode());
+        Apply(Ada, new PutCommand("a"u8, "v"u8, KvCondition.None, false, LeaseBinding.Of(7)).Encode());
 
         Assert.Equal(status, Apply(Eve, new RevokeLeaseCommand(7).Encode()).Status);
     }
@@ -97,7 +97,7 @@ public sealed class RulesVersionTests
     public void IdempotencyKeys_OneAccountTakesAllItCan_OthersStillGetTheirs()
     {
         EnableAuth(RulesVersion.V2);
-        byte[] put = CommandGenerators.Encode(new PutCommand("b"u8, new byte[16_000], KvCondition.None, true, PutLease.None));
+        byte[] put = CommandGenerators.Encode(new PutCommand("b"u8, new byte[16_000], KvCondition.None, true, LeaseBinding.None));
         Apply(CommandGenerators.Root, SettingsCommand.Encode([new KvSettingChange(KvSetting.All.Single(setting => setting.Name == "historyAge"), 0)]));
         int taken = 0;
         while (Apply(Eve, IdempotentCommand.Encode($"key-{taken}", put)).Status == KvStatus.Done)

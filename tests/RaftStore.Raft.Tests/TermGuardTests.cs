@@ -40,7 +40,7 @@ public sealed class TermGuardTests
     {
         Driver node = new Driver().Elected();
         node.KeepUp(200, 2, 3);
-        Assert.Equal(MembershipStatus.Appended, node.Change(new RemoveMember(Node(3), Force: true)).Status);
+        Assert.Equal(MembershipStatus.Appended, node.Change(new MemberRemoval(Node(3), Force: true)).Status);
         for (int step = 0; step < 2; step++)
         {
             node.Sync();

@@ -17,7 +17,7 @@ public sealed class ReportTests : IDisposable
     [Fact]
     public void Batch_SomeSeedsFail_NamesThemAndReturns6()
     {
-        int code = SeedBatch.Run(5, 10, _output, _progress, "replay with --seed",
+        int code = SeedBatchRunner.Run(5, 10, _output, _progress, "replay with --seed",
             seed => Made(seed, seed is 7 or 11 ? $"seed {seed}, at 3 ms: two lead" : null), CancellationToken.None);
 
         string[] lines = Lines();
@@ -31,7 +31,7 @@ public sealed class ReportTests : IDisposable
     [Fact]
     public void Batch_AllHold_Returns0()
     {
-        Assert.Equal(0, SeedBatch.Run(1, 4, _output, _progress, "replay with --seed", seed => Made(seed, null), CancellationToken.None));
+        Assert.Equal(0, SeedBatchRunner.Run(1, 4, _output, _progress, "replay with --seed", seed => Made(seed, null), CancellationToken.None));
         Assert.StartsWith("every rule held in 4 runs: 60 virtual seconds in ", Lines()[^1], StringComparison.Ordinal);
     }
 
@@ -41,7 +41,7 @@ public sealed class ReportTests : IDisposable
         string unmet = CoveragePoints.Expected[3];
         Dictionary<string, long> met = CoveragePoints.Expected.Where(situation => situation != unmet).ToDictionary(situation => situation, _ => 1L);
 
-        int code = SeedBatch.Run(1, CoveragePoints.MinSeeds, _output, _progress, "", seed => Made(seed, null) with { CoverageHits = met },
+        int code = SeedBatchRunner.Run(1, CoveragePoints.MinSeeds, _output, _progress, "", seed => Made(seed, null) with { CoverageHits = met },
             CancellationToken.None);
 
         Assert.Equal(6, code);
@@ -55,7 +55,7 @@ public sealed class ReportTests : IDisposable
         using CancellationTokenSource cancelled = new();
         using ManualResetEventSlim isCancelled = new();
         int runs = 0;
-        Assert.Throws<OperationCanceledException>(() => SeedBatch.Run(1, 1_000_000, _output, _progress, "", seed =>
+        Assert.Throws<OperationCanceledException>(() => SeedBatchRunner.Run(1, 1_000_000, _output, _progress, "", seed =>
         {
             int run = Interlocked.Increment(ref runs);
             if (run == 3)

@@ -67,7 +67,7 @@ public sealed class FormatTests
             GoldenBytes.DurableEndBefore,
             Hex(durable.AsSpan(0, 64)));
         Assert.Equal(
-            GoldenBytes.DurableEnd,
+            GoldenBytes.DurableLogEnd,
             Hex(durable.AsSpan(4096, 64)));
     }
 
@@ -89,7 +89,7 @@ public sealed class FormatTests
     [Fact]
     public void Log_ReleasedFormat_Opens()
     {
-        CrashingFileSystem disk = LogOf(GoldenBytes.Segment, GoldenBytes.DurableEndBefore, GoldenBytes.DurableEnd);
+        CrashingFileSystem disk = LogOf(GoldenBytes.Segment, GoldenBytes.DurableEndBefore, GoldenBytes.DurableLogEnd);
 
         using WriteAheadLog log = LogDriver.Open(disk, out RecoveredLog found, snapshot: new EntryId(9, 2));
 

@@ -60,7 +60,7 @@ internal sealed class Bootstrapper : IDisposable
         {
             IHostResolver resolver = target.Server is { } server ? new DnsServerResolver(server) : new SystemResolver();
             discovery = new PeerDiscovery(settings.Name, settings.PeerAdvertise, incarnation, settings.BootstrapExpect);
-            _discovery = new DiscoveryClient(target, resolver, _self, discovery, network) { Unserved = UnboundAddresses.Of(settings.PeerListen) };
+            _discovery = new DiscoveryClient(target, resolver, _self, discovery, network) { Unserved = UnboundAddressFilter.Of(settings.PeerListen) };
         }
 
         PeerInfo self = new()
@@ -170,8 +170,8 @@ internal sealed class Bootstrapper : IDisposable
     /// <returns>True if this node joins.</returns>
     private async Task<bool> JoinIfExpectedAsync()
     {
-        PeerProbe[] probes = await Task.WhenAll((Volatile.Read(ref _bootstrap)?.OthersIfFormed ?? [])
-            .Select(other => PeerProbe.AskAsync(_self, other.PeerAddress, ProbeIntervalMs, _network.Sockets)));
+        PeerProbeResult[] probes = await Task.WhenAll((Volatile.Read(ref _bootstrap)?.OthersIfFormed ?? [])
+            .Select(other => PeerProbeResult.AskAsync(_self, other.PeerAddress, ProbeIntervalMs, _network.Sockets)));
         ImmutableArray<string> urls = [.. probes.Where(probe => probe.Node is { ExpectsSender: true }).Select(probe => probe.Node!.ClientAddress)];
         if (!urls.IsEmpty && _directory.Identity is null)
         {

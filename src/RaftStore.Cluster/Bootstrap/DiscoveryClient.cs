@@ -20,7 +20,7 @@ internal sealed class DiscoveryClient : IDisposable
     private const int ResponseTimeoutMs = 2000;
 
     private readonly object _gate = new();
-    private readonly DiscoverTarget _target;
+    private readonly DiscoveryTarget _target;
     private readonly IHostResolver _resolver;
     private readonly PeerIdentity _self;
     private readonly PeerDiscovery _discovery;
@@ -39,7 +39,7 @@ internal sealed class DiscoveryClient : IDisposable
     /// <param name="resolver">Resolves the name.</param>
     /// <param name="discovery">Decides what to do while this node has no cluster.</param>
     /// <param name="network">Limits, counters and log.</param>
-    public DiscoveryClient(DiscoverTarget target, IHostResolver resolver, PeerIdentity self, PeerDiscovery discovery, PeerNetwork network)
+    public DiscoveryClient(DiscoveryTarget target, IHostResolver resolver, PeerIdentity self, PeerDiscovery discovery, PeerNetwork network)
     {
         _target = target;
         _resolver = resolver;
@@ -49,7 +49,7 @@ internal sealed class DiscoveryClient : IDisposable
         _thread = new Thread(Run) { IsBackground = true, Name = "discovery" };
     }
 
-    /// <summary>This node's <see cref="UnboundAddresses"/>.</summary>
+    /// <summary>This node's <see cref="UnboundAddressFilter"/>.</summary>
     public required IReadOnlyList<string> Unserved { get; init; }
 
     /// <summary>The addresses found so far.</summary>
@@ -101,7 +101,7 @@ internal sealed class DiscoveryClient : IDisposable
         while (WaitForRound())
         {
             (string[] shown, string error) = Resolve();
-            ProbeResult[] results = UnboundAddresses.Exclude(Ask(_discovery.AddressesToProbe(shown)), Unserved);
+            ProbeResult[] results = UnboundAddressFilter.Exclude(Ask(_discovery.AddressesToProbe(shown)), Unserved);
             Book.Note(results);
             Action<DiscoveryStep>? conclude;
             lock (_gate)
@@ -183,7 +183,7 @@ internal sealed class DiscoveryClient : IDisposable
 
     private ProbeResult Ask(string address)
     {
-        PeerProbe probe = PeerProbe.Ask(_self, address, ResponseTimeoutMs, _network.Sockets);
+        PeerProbeResult probe = PeerProbeResult.Ask(_self, address, ResponseTimeoutMs, _network.Sockets);
         return new ProbeResult(address, probe.Node, probe.Error);
     }
 

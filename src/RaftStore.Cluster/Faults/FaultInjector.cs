@@ -10,7 +10,7 @@ namespace RaftStore.Cluster.Faults;
 internal sealed class FaultInjector : IDisposable
 {
     private readonly Lock _gate = new();
-    private readonly DelayLine _delays = new();
+    private readonly DelayedActionQueue _delays = new();
     private readonly NodeClock _clock;
     private readonly PeerMeter _meter;
     private readonly ILogger _log;

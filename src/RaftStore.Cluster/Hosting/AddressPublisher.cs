@@ -41,7 +41,7 @@ internal sealed class AddressPublisher : IDisposable
 
     /// <summary>Builds the membership change that updates this node's addresses.</summary>
     /// <returns>Null if no update is needed.</returns>
-    public static UpdateMember? FindChange(PeerIdentity self, Configuration members)
+    public static MemberUpdate? FindChange(PeerIdentity self, Configuration members)
     {
         if (members.Find(self.Id) is not { } entry)
         {
@@ -56,7 +56,7 @@ internal sealed class AddressPublisher : IDisposable
 
         // An initial member's entry has no client address. Peers learn the client address from handshakes, so it need not be written to the log.
         bool isWorthIt = isPeerNew || (isClientNew && entry.ClientAddress.Length > 0);
-        return isWorthIt ? new UpdateMember(self.Id, isPeerNew ? self.PeerAddress : null, isClientNew ? self.ClientAddress : null, Instance: null) : null;
+        return isWorthIt ? new MemberUpdate(self.Id, isPeerNew ? self.PeerAddress : null, isClientNew ? self.ClientAddress : null, Instance: null) : null;
     }
 
     private async Task RunAsync()

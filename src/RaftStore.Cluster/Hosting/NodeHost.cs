@@ -121,7 +121,7 @@ internal sealed class NodeHost : IAsyncDisposable
     public NodeClock Clock { get; } = new();
 
     /// <summary>Counts the clients that sent requests recently.</summary>
-    public RecentClients Clients { get; } = new();
+    public ActiveClientCounter Clients { get; } = new();
 
     /// <summary>The certificates for clients; null without TLS.</summary>
     internal TlsFiles? ClientCertificates { get; }
@@ -223,7 +223,8 @@ internal sealed class NodeHost : IAsyncDisposable
     /// <summary>Probes a peer address to learn which node listens on it.</summary>
     /// <param name="peer">host:port.</param>
     /// <param name="timeoutMs">Timeout in milliseconds.</param>
-    internal Task<PeerProbe> ProbeAsync(string peer, int timeoutMs) => PeerProbe.AskAsync(Running?.Transport.Self ?? _self, peer, timeoutMs, _network.Sockets);
+    internal Task<PeerProbeResult> ProbeAsync(string peer, int timeoutMs) =>
+        PeerProbeResult.AskAsync(Running?.Transport.Self ?? _self, peer, timeoutMs, _network.Sockets);
 
     /// <summary>If this node is the leader, transfers leadership to another voter. The transfer takes at most the minimum election timeout. If the transfer
     /// fails, the other voters hold an election. A second call waits for the first call to finish.</summary>

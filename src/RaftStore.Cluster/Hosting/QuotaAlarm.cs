@@ -13,7 +13,7 @@ internal sealed class QuotaAlarm(ILogger log, long ownBytes)
     /// <summary>Logs if the store has crossed a threshold since the last call.</summary>
     public void Check(KvView view)
     {
-        QuotaUse use = QuotaUse.Of(view, ownBytes);
+        QuotaUsage use = QuotaUsage.Of(view, ownBytes);
         if (!_isOn && use.IsNearlyFull)
         {
             _isOn = true;

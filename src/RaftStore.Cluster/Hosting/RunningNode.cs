@@ -47,7 +47,7 @@ internal sealed class RunningNode : IDisposable
 
     public Replica Replica { get; }
 
-    public Timeline Timeline => _statusLogger.Timeline;
+    public ClusterTimeline Timeline => _statusLogger.Timeline;
 
     /// <summary>The connections to the node's peers.</summary>
     public PeerTransport Transport { get; }
@@ -67,7 +67,7 @@ internal sealed class RunningNode : IDisposable
         StartupProgress progress, Action<Exception> onFatal, Action<string> onRemoved)
     {
         Stopwatch watch = Stopwatch.StartNew();
-        (PeerNetwork network, NodeClock clock, RecentClients clients, FaultInjector? faults, ILogger log, MemoryBudget budget, _, _) = dependencies;
+        (PeerNetwork network, NodeClock clock, ActiveClientCounter clients, FaultInjector? faults, ILogger log, MemoryBudget budget, _, _) = dependencies;
         RecoveredNode recovered = NodeRecovery.Recover(files, directory, identity, new WalOptions { MaxRetainedBytes = settings.KeptLogBytes }, clock.NowMs,
             NowMicroseconds, progress.Take, budget.LogCacheBytes);
         try
@@ -85,7 +85,7 @@ internal sealed class RunningNode : IDisposable
             faults?.Drive(runtime);
             RunningNode running = new(identity, replica, transport, runtime, recovered.Log, dependencies, settings, onRemoved);
             runtime.Start();
-            transport.Start(new PeerEvents(faults?.Before(replica.Receive) ?? replica.Receive, replica.PeerConnected, replica.PeerLost, onRemoved),
+            transport.Start(new PeerCallbacks(faults?.Before(replica.Receive) ?? replica.Receive, replica.PeerConnected, replica.PeerLost, onRemoved),
                 replica.Status.Configuration);
             running._addresses.Start();
             NodeLog.Running(log, identity.Name, identity.Node, identity.Cluster, recovered.Found.HardState.Term, LastIndexOf(recovered.Found));
@@ -189,5 +189,5 @@ internal sealed class RunningNode : IDisposable
 /// <param name="Faults">The fault injector, or null if it is off.</param>
 /// <param name="Log">The node's own log.</param>
 internal sealed record NodeDependencies(
-    PeerNetwork Network, NodeClock Clock, RecentClients Clients, FaultInjector? Faults, ILogger Log, MemoryBudget Budget, IProcessTuning? Tuning,
+    PeerNetwork Network, NodeClock Clock, ActiveClientCounter Clients, FaultInjector? Faults, ILogger Log, MemoryBudget Budget, IProcessTuning? Tuning,
     INodeObserver? Observer);

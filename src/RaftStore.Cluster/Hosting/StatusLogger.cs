@@ -54,7 +54,7 @@ internal sealed class StatusLogger : IDisposable
     }
 
     /// <summary>The logged elections and membership changes.</summary>
-    public Timeline Timeline { get; } = new();
+    public ClusterTimeline Timeline { get; } = new();
 
     /// <inheritdoc/>
     public void Dispose() => _thread.Dispose();

@@ -144,12 +144,12 @@ internal sealed class FlagSet
     /// <summary>A size in bytes, from <paramref name="min"/> to <paramref name="max"/>.</summary>
     public long Size(string name, long fallback, long min, long max, string description, string? shownDefault = null)
     {
-        if (Declare(name, "SIZE", description, (fallback, min, max), Quantities.FormatSize, shownDefault) is not { } text)
+        if (Declare(name, "SIZE", description, (fallback, min, max), ByteSizes.FormatSize, shownDefault) is not { } text)
         {
             return fallback;
         }
 
-        if (!Quantities.TryParseSize(text, out long bytes))
+        if (!ByteSizes.TryParseSize(text, out long bytes))
         {
             throw Invalid(name, "is not a size: write a whole number of bytes, or one with KiB, MiB or GiB, such as 1MiB.");
         }

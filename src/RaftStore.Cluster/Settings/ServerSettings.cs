@@ -192,7 +192,7 @@ internal sealed record ServerSettings(FlagSet Flags)
     public bool AreInitialMembersGiven { get; init; }
 
     /// <summary><c>--discover</c>, parsed; null without that flag.</summary>
-    public DiscoverTarget? Discover { get; init; }
+    public DiscoveryTarget? Discover { get; init; }
 
     /// <summary>The certificate files for clients; null without TLS.</summary>
     public TlsPaths? Tls { get; init; }

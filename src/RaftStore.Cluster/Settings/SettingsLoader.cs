@@ -17,7 +17,7 @@ internal static class SettingsLoader
         ServerSettings given = new(flags);
         ImmutableArray<InitialMember> listed = InitialMembers(flags, given.ClusterEntries);
         ImmutableArray<string> join = Join(flags, given.Join, listed);
-        DiscoverTarget? discover = Discover(flags, given.DiscoverUrl);
+        DiscoveryTarget? discover = Discover(flags, given.DiscoverUrl);
         bool joins = !join.IsEmpty || discover is not null;
         if (given.Rejoins && !joins)
         {
@@ -107,7 +107,7 @@ internal static class SettingsLoader
         return [.. urls];
     }
 
-    private static DiscoverTarget? Discover(FlagSet flags, string? url)
+    private static DiscoveryTarget? Discover(FlagSet flags, string? url)
     {
         if (url is null)
         {
@@ -126,7 +126,7 @@ internal static class SettingsLoader
             throw new SettingsException("--name is missing: with --discover, the other nodes need it to tell this one apart.");
         }
 
-        return DiscoverTarget.TryParse(url)
+        return DiscoveryTarget.TryParse(url)
             ?? throw flags.Invalid("discover", "must be dns://NAME:PORT, such as dns://raftstore.example:7500, optionally followed by ?server=ADDRESS:PORT.");
     }
 

@@ -60,7 +60,7 @@ internal sealed class TlsFiles : IDisposable
     public TlsCredentials Current => Volatile.Read(ref _current);
 
     /// <summary>Closes connections whose CA is no longer trusted.</summary>
-    public CaTrust Trust { get; } = new(grace: 2 * ReloadInterval);
+    public CaTrustMonitor Trust { get; } = new(grace: 2 * ReloadInterval);
 
     /// <inheritdoc/>
     public void Dispose() => _timer.Dispose();

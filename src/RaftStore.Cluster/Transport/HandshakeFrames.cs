@@ -55,9 +55,9 @@ internal static class HandshakeFrames
 
         if (BinaryPrimitives.ReadUInt32LittleEndian(header) != Magic)
         {
-            if (MisdirectedHttp.IsRequestStart(header))
+            if (MisdirectedHttpResponder.IsRequestStart(header))
             {
-                MisdirectedHttp.Refuse(socket, deadlineMs);
+                MisdirectedHttpResponder.Refuse(socket, deadlineMs);
                 throw new HandshakeException("an HTTP client used the port for peers");
             }
 

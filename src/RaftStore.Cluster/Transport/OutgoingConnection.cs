@@ -23,7 +23,7 @@ internal sealed class OutgoingConnection : IDisposable
     private readonly PeerDialer _dialer;
     private readonly PeerLimits _limits;
     private readonly PeerMeter _meter;
-    private readonly PeerEvents _events;
+    private readonly PeerCallbacks _events;
     private readonly ILogger _log;
     private readonly Thread _thread;
 
@@ -40,7 +40,7 @@ internal sealed class OutgoingConnection : IDisposable
     /// <param name="statusOf">Returns the text to log after a node's id.</param>
     /// <param name="setting">The options shared by all channels of the node.</param>
     public OutgoingConnection(PeerIdentity self, Member peer, PeerChannel channel, Func<IReadOnlyList<string>> addresses,
-        Func<NodeId, string> statusOf, OutgoingOptions setting)
+        Func<NodeId, string> statusOf, OutgoingConnectionOptions setting)
     {
         _dialer = new PeerDialer(self, peer, channel, statusOf, setting);
         _peer = peer;
@@ -340,4 +340,5 @@ internal sealed class OutgoingConnection : IDisposable
 
 /// <summary>The options shared by all outgoing connections of a node.</summary>
 /// <param name="Accepted">Called with a peer's handshake response once the peer has accepted a connection.</param>
-internal sealed record OutgoingOptions(PeerLimits Limits, PeerSockets Sockets, PeerEvents Events, Action<NodeId, HandshakeResponse> Accepted, ILogger Log);
+internal sealed record OutgoingConnectionOptions(
+    PeerLimits Limits, PeerSockets Sockets, PeerCallbacks Events, Action<NodeId, HandshakeResponse> Accepted, ILogger Log);

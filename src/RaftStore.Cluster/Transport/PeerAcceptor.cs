@@ -25,7 +25,7 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
     private readonly LogThrottle _refusals = new(intervalMs: 10_000);
 
     private PeerTransport? _transport;
-    private MemberCheck? _members;
+    private MemberCertificateCheck? _members;
     private IBootstrapHandler? _bootstrap;
 
     /// <summary>Passes bootstrap connections to this handler from now on. Until then, initial members get a retryable refusal.</summary>
@@ -37,7 +37,7 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
     /// <summary>Passes the connections of members to this transport from now on. Until then, members get a retryable refusal.</summary>
     public void Open(PeerTransport transport)
     {
-        _members = new MemberCheck(transport, sockets, limits);
+        _members = new MemberCertificateCheck(transport, sockets, limits);
         Volatile.Write(ref _transport, transport);
     }
 

@@ -7,7 +7,7 @@ namespace RaftStore.Cluster.Transport;
 
 /// <summary>Opens the connections of one channel to one peer, and logs failures. Calls block. Not thread-safe.</summary>
 /// <param name="statusOf">Returns the text to log after a node's id.</param>
-internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel channel, Func<NodeId, string> statusOf, OutgoingOptions setting)
+internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel channel, Func<NodeId, string> statusOf, OutgoingConnectionOptions setting)
 {
     /// <summary>The delay before retrying with the new certificates, in milliseconds. The peer may get the new CA later than this node.</summary>
     private const int TrialPauseMs = 5000;
@@ -46,7 +46,7 @@ internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel cha
             socket.CheckIsOf(peer.Name, peer.PeerAddress, address);
             socket.SendAll(HandshakeFrames.Encode(request), setting.Limits.HandshakeTimeoutMs);
             HandshakeResponse response = HandshakeFrames.ReadResponse(socket, setting.Limits.HandshakeTimeoutMs,
-                request.Channel == HandshakeChannel.Probe ? MemberCheck.MaxResponseBytes : HandshakeFrames.MaxRequestBytes);
+                request.Channel == HandshakeChannel.Probe ? MemberCertificateCheck.MaxResponseBytes : HandshakeFrames.MaxRequestBytes);
             HandshakeRules.CheckResponse(response, request);
             setting.Accepted(peer.Id, response);
             _lastError = null;

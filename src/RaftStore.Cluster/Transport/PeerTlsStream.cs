@@ -92,7 +92,7 @@ internal sealed class PeerTlsStream : IDisposable
         {
             return _stream.Read(target);
         }
-        catch (IOException e) when (e is SilenceException || e.InnerException is SilenceException)
+        catch (IOException e) when (e is ReadTimeoutException || e.InnerException is ReadTimeoutException)
         {
             return -1;
         }
@@ -153,7 +153,7 @@ internal sealed class PeerTlsStream : IDisposable
     }
 
     /// <summary>Thrown when the peer sends nothing before the read times out.</summary>
-    private sealed class SilenceException() : IOException("the other side sent nothing in time");
+    private sealed class ReadTimeoutException() : IOException("the other side sent nothing in time");
 
     /// <summary>The encrypted side of the stream.</summary>
     private sealed class EncryptedStream(PeerTlsStream tls) : Stream
@@ -182,7 +182,7 @@ internal sealed class PeerTlsStream : IDisposable
             tls.SendHeld(tls._timeoutMs);
             int? leftMs = (int?)(tls._handshakeEndMs - Environment.TickCount64);
             return leftMs is not <= 0 && tls._socket.ReceivePlain(buffer, leftMs ?? tls._timeoutMs) is >= 0 and int count
-                ? count : throw new SilenceException();
+                ? count : throw new ReadTimeoutException();
         }
 
         public override int Read(byte[] buffer, int offset, int count) => Read(buffer.AsSpan(offset, count));

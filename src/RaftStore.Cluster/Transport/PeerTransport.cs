@@ -11,7 +11,7 @@ namespace RaftStore.Cluster.Transport;
 /// <remarks> A connection carries frames in one direction only, from the node that opened it. So two nodes can dial each other at the same time without
 /// choosing a connection to keep. Each direction can fail independently. The configuration decides who the members are. A removed member stays connected for a
 /// while, so that it learns of its removal. An unknown node of the same cluster is also served, because it may be a new member and this node's log may be
-/// behind (<see cref="MemberCheck"/>). </remarks>
+/// behind (<see cref="MemberCertificateCheck"/>). </remarks>
 internal sealed class PeerTransport : IPeerTransport, IDisposable
 {
     private const int Channels = 3;
@@ -34,7 +34,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
     private ImmutableSortedDictionary<NodeId, string> _heardAddresses = ImmutableSortedDictionary<NodeId, string>.Empty;
     private ImmutableSortedDictionary<NodeId, string> _versions = ImmutableSortedDictionary<NodeId, string>.Empty;
     private volatile Configuration? _newest;
-    private OutgoingOptions? _setting;
+    private OutgoingConnectionOptions? _setting;
     private bool _isStopped;
 
     /// <summary>Creates the transport. It does not connect before <see cref="Start"/>.</summary>
@@ -70,11 +70,11 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
     /// <summary>Starts connecting and accepting connections.</summary>
     /// <param name="events">The node's callbacks.</param>
     /// <param name="configuration">The current configuration.</param>
-    public void Start(PeerEvents events, Configuration configuration)
+    public void Start(PeerCallbacks events, Configuration configuration)
     {
         lock (_gate)
         {
-            _setting = new OutgoingOptions(_limits, _sockets, events, LearnFrom, _log);
+            _setting = new OutgoingConnectionOptions(_limits, _sockets, events, LearnFrom, _log);
         }
 
         Follow(configuration);
@@ -141,7 +141,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
     /// <returns>False if the sender is a non-member and the limit on non-members has been reached.</returns>
     public bool Serve(PeerSocket socket, Member from, PeerChannel channel)
     {
-        PeerEvents events;
+        PeerCallbacks events;
         bool isNonMember;
         lock (_gate)
         {
@@ -408,7 +408,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
 /// <param name="Connected">A channel to a peer is ready to send.</param>
 /// <param name="Lost">A channel to a peer has failed, and its queued frames are lost.</param>
 /// <param name="Removed">A member reports that this node was removed from the cluster. The text names that member and the reason.</param>
-internal sealed record PeerEvents(
+internal sealed record PeerCallbacks(
     Func<NodeId, PeerChannel, ReadOnlyMemory<byte>, string?> Receive,
     Action<NodeId, PeerChannel> Connected,
     Action<NodeId, PeerChannel> Lost,

@@ -140,8 +140,8 @@ public sealed class ChangeReplay
 
     private void Apply(in ArchivedChange change)
     {
-        VersionedKey was = _state.Versions.Find(change.Key.Span);
-        VersionStamp live = was.Live?.Stamp ?? default;
+        KeyLookupResult was = _state.Versions.Find(change.Key.Span);
+        VersionMetadata live = was.Live?.Stamp ?? default;
         bool isRepeated = was.Newest?.ModRevision == change.Revision && _state.Rules < RulesVersion.V3;
         if (isRepeated || (change.Version == 0 ? !was.IsLive : change.Version != live.Version + 1))
         {

@@ -36,7 +36,7 @@ public static class ChangeWriter
 
         void CopyBatch()
         {
-            using StoreLock.Scope scope = store.EnterRead(ChangeId.EndOf(after));
+            using StoreLock.LockScope scope = store.EnterRead(ChangeId.EndOf(after));
             for (; position < view.ChangeCount && batch.WrittenCount < BatchBytes; position++)
             {
                 KvItemSpan change = store.EventAt(position).AsSpan();

@@ -24,7 +24,7 @@ internal sealed class AppliedEntry(KvState state)
     internal bool HasCheckedQuota { get; set; }
 
     /// <summary>The remaining budget for returning range items inline in the result.</summary>
-    internal InlineBudget Inline { get; set; }
+    internal InlineItemBudget Inline { get; set; }
 
     /// <summary>A hint: the index leaf where the key of the next put probably belongs. A wrong hint costs only time.</summary>
     internal IndexNode? LikelyLeaf { get; set; }
@@ -44,7 +44,7 @@ internal sealed class AppliedEntry(KvState state)
         state.BeginEntry(index, clusterTimeMs);
         IsOpen = true;
         HasCheckedQuota = false;
-        Inline = state.Rules >= RulesVersion.V3 ? InlineBudget.Default : InlineBudget.Unlimited;
+        Inline = state.Rules >= RulesVersion.V3 ? InlineItemBudget.Default : InlineItemBudget.Unlimited;
         SetCaller(0);
         Result = Unchanged(KvStatus.Done);
     }
@@ -62,15 +62,15 @@ internal sealed class AppliedEntry(KvState state)
     internal KvResult Unchanged(KvStatus status, KeyVersion? held = null) => new(status, state.Revision, 0, 0,
         state.Rules >= RulesVersion.V3 && held is { } item ? item.AsSpan().WithoutValue().ToItem() : held?.ToItem());
 
-    /// <summary>Reads a range as it is now, or as it was at the query's revision; see <see cref="InlineBudget.Read"/>.</summary>
+    /// <summary>Reads a range as it is now, or as it was at the query's revision; see <see cref="InlineItemBudget.Read"/>.</summary>
     internal KvResult Read(in RangeQuery query)
     {
-        if (query.Revision != 0 && !new RevisionLimits(state.CompactedRevision, state.Revision).Allow(query.Revision))
+        if (query.Revision != 0 && !new RevisionBounds(state.CompactedRevision, state.Revision).Allow(query.Revision))
         {
             return Unchanged(query.Revision > state.Revision ? KvStatus.FutureRevision : KvStatus.AlreadyCompacted);
         }
 
-        InlineBudget budget = Inline;
+        InlineItemBudget budget = Inline;
         KvResult result = budget.Read(state.Versions, query, ChangeId.Latest, state.LastChange);
         Inline = budget;
         return result;

@@ -89,7 +89,7 @@ public readonly ref struct DeleteCommand : ICommand<DeleteCommand>, IKvCommand
 
     KvResult ICommand<DeleteCommand>.Apply(AppliedEntry entry)
     {
-        VersionedKey was = entry.State.Versions.Find(Key);
+        KeyLookupResult was = entry.State.Versions.Find(Key);
         if (!Condition.Holds(was.Live))
         {
             return entry.Unchanged(KvStatus.ConditionFailed, was.Live);

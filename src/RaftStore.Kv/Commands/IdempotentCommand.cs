@@ -74,7 +74,7 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
         TryRead(bytes, out IdempotentCommand command) && KvCommand.MayBeExpensive(command.Inner);
 
     static string? ICommand<IdempotentCommand>.Read(ReadOnlySpan<byte> bytes, out IdempotentCommand command) =>
-        TryRead(bytes, out command) ? CommandWrapping.CheckInner(bytes[0], command.Inner) : "an idempotency key is malformed";
+        TryRead(bytes, out command) ? WrapperCommandRules.CheckInner(bytes[0], command.Inner) : "an idempotency key is malformed";
 
     /// <remarks>Returning a stored result reveals the same data as executing the command, so it needs the same permissions.</remarks>
     bool ICommand<IdempotentCommand>.IsAllowed(AccountPermissions permissions, KvState? state)
@@ -91,7 +91,7 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
 
         // Look up the result before checking the session. The lookup evicts an expired result, and marks the key as settled in its session.
         IdempotencyKey key = new(state.Rules >= RulesVersion.V2 ? state.Account : 0, Key);
-        RememberedResult? found = state.Results.Find(key, forgottenMs);
+        IdempotencyRecord? found = state.Results.Find(key, forgottenMs);
         if (found is null && key.Account != 0 && state.Results.Find(key with { Account = 0 }, forgottenMs) is { } old && old.Digest == digest)
         {
             // The first attempt came before the upgrade to rules version 2.
@@ -143,7 +143,7 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
         yield return null;
         if (entry.Result.Status is not (KvStatus.QuotaReached or KvStatus.TooManyLeases or KvStatus.Forbidden or KvStatus.Unauthenticated))
         {
-            entry.State.Results.Add(new RememberedResult(key, digest, entry.State.AppliedIndex, entry.State.ClusterTimeMs, Shorten(entry)));
+            entry.State.Results.Add(new IdempotencyRecord(key, digest, entry.State.AppliedIndex, entry.State.ClusterTimeMs, Shorten(entry)));
         }
     }
 

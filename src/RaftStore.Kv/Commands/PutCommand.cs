@@ -9,7 +9,7 @@ namespace RaftStore.Kv.Commands;
 /// <remarks>
 /// <code>
 ///  0  kind 1, format 1, flags (bit 0: the previous item is wanted in the result, 1 and 2: the lease, see
-///     <see cref="PutLeaseKind"/>, 3: keep the value), condition
+///     <see cref="LeaseBindingKind"/>, 3: keep the value), condition
 ///  4  u32  bytes of the key, at least 1
 ///  8  i64  the condition's revision; 0 unless the condition is "mod revision is"
 /// 16  u32  bytes of the value
@@ -39,7 +39,8 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     /// <param name="condition">The condition for the put.</param>
     /// <param name="wantsPrevious">True if the result should contain the previous item.</param>
     /// <param name="lease">The key's lease.</param>
-    public PutCommand(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, KvCondition condition = default, bool wantsPrevious = false, PutLease lease = default)
+    public PutCommand(
+        ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, KvCondition condition = default, bool wantsPrevious = false, LeaseBinding lease = default)
     {
         Key = key;
         Value = value;
@@ -59,18 +60,18 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     public int ValueBytes => Value.Length;
 
     /// <summary>The number of bytes that the put adds to the store.</summary>
-    internal int StoredBytes(VersionedKey was) => Key.Length + ValueFor(was).Length + (Lease.IsNew ? LeasesView.StoredBytesEach : 0);
+    internal int StoredBytes(KeyLookupResult was) => Key.Length + ValueFor(was).Length + (Lease.IsNew ? LeasesView.StoredBytesEach : 0);
 
     /// <summary>The approximate increase in <see cref="KvState.LiveBytes"/> (rules version 3 and later). A lease holds a second copy of its keys.</summary>
-    internal int GrowthBytes(VersionedKey was) => StoredBytes(was) - (was.Live?.StoredBytes ?? -KvLimits.VersionOverheadBytes)
-        + (Lease.Kind is PutLeaseKind.New or PutLeaseKind.Existing && (was.Live?.Stamp.Lease ?? 0) == 0 ? Key.Length : 0);
+    internal int GrowthBytes(KeyLookupResult was) => StoredBytes(was) - (was.Live?.StoredBytes ?? -KvLimits.VersionOverheadBytes)
+        + (Lease.Kind is LeaseBindingKind.New or LeaseBindingKind.Existing && (was.Live?.Stamp.Lease ?? 0) == 0 ? Key.Length : 0);
 
     /// <summary>The key's value after the put.</summary>
-    internal ReadOnlySpan<byte> ValueFor(VersionedKey was) => KeepsValue && was.Live is { } live ? live.Value : Value;
+    internal ReadOnlySpan<byte> ValueFor(KeyLookupResult was) => KeepsValue && was.Live is { } live ? live.Value : Value;
 
     /// <summary>Checks the put against the key's current version.</summary>
     /// <returns>The reason to refuse the put, or <see cref="KvStatus.Done"/>.</returns>
-    internal KvStatus Check(KvState state, VersionedKey was) => KeepsValue && !was.IsLive ? KvStatus.KeyNotFound : Lease.Check(state, was);
+    internal KvStatus Check(KvState state, KeyLookupResult was) => KeepsValue && !was.IsLive ? KvStatus.KeyNotFound : Lease.Check(state, was);
 
     internal ReadOnlySpan<byte> Key { get; }
 
@@ -81,7 +82,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     /// <summary>True if the result should contain the previous item.</summary>
     internal bool WantsPrevious { get; }
 
-    internal PutLease Lease { get; }
+    internal LeaseBinding Lease { get; }
 
     /// <summary>True to keep the key's current value. The key must then exist, and <see cref="Value"/> is empty.</summary>
     public bool KeepsValue { get; init; }
@@ -97,7 +98,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     /// <summary>Encodes the whole command.</summary>
     /// <exception cref="ArgumentException">The key, the value, the condition or the lease is not allowed in a command.</exception>
     public static byte[] Encode(
-        ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, KvCondition condition = default, bool wantsPrevious = false, PutLease lease = default)
+        ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, KvCondition condition = default, bool wantsPrevious = false, LeaseBinding lease = default)
     {
         byte[] command = GC.AllocateUninitializedArray<byte>(PrefixBytes(key.Length, lease) + value.Length);
         int headerBytes = WriteHeader(command, key, value.Length, condition, wantsPrevious, lease);
@@ -106,14 +107,14 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     }
 
     /// <summary>How many bytes of a put come before its value.</summary>
-    public static int PrefixBytes(int keyBytes, PutLease lease = default) => HeaderBytes + lease.EncodedBytes + keyBytes;
+    public static int PrefixBytes(int keyBytes, LeaseBinding lease = default) => HeaderBytes + lease.EncodedBytes + keyBytes;
 
     /// <summary>Writes the part of the command that precedes the value. The caller must place the value directly after it.</summary>
     /// <returns>The number of bytes written; see <see cref="PrefixBytes"/>.</returns>
     /// <exception cref="ArgumentException">The key, the value's length, the condition or the lease is not allowed in a command, or <paramref name="target"/>
     /// is too short.</exception>
     public static int WriteHeader(
-        Span<byte> target, ReadOnlySpan<byte> key, int valueBytes, KvCondition condition, bool wantsPrevious, PutLease lease = default)
+        Span<byte> target, ReadOnlySpan<byte> key, int valueBytes, KvCondition condition, bool wantsPrevious, LeaseBinding lease = default)
     {
         CommandLayout.CheckKey(key);
         ArgumentOutOfRangeException.ThrowIfNegative(valueBytes);
@@ -153,7 +154,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
 
         long valueBytes = BinaryPrimitives.ReadUInt32LittleEndian(bytes[ValueBytesAt..]);
         ReadOnlySpan<byte> rest = bytes[HeaderBytes..];
-        if (!TryReadLease(bytes[2], ref rest, out PutLease lease))
+        if (!TryReadLease(bytes[2], ref rest, out LeaseBinding lease))
         {
             return "a put names a lease that no key can have";
         }
@@ -180,7 +181,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     bool ICommand<PutCommand>.IsAllowed(AccountPermissions permissions, KvState? state)
     {
         bool reveals = WantsPrevious || Condition.Kind != KvConditionKind.None
-            || ((KeepsValue || Lease.Kind == PutLeaseKind.Kept) && state is { Rules: < RulesVersion.V4 });
+            || ((KeepsValue || Lease.Kind == LeaseBindingKind.Kept) && state is { Rules: < RulesVersion.V4 });
         return permissions.MayWrite(Key) && (!reveals || permissions.MayRead(Key)) && (state is null || Lease.IsAllowed(permissions, state));
     }
 
@@ -192,7 +193,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
             return entry.Unchanged(KvStatus.TooLarge);
         }
 
-        VersionedKey was = state.Versions.Find(Key, entry.LikelyLeaf);
+        KeyLookupResult was = state.Versions.Find(Key, entry.LikelyLeaf);
         if (!Condition.Holds(was.Live))
         {
             return entry.Unchanged(KvStatus.ConditionFailed, was.Live);
@@ -217,11 +218,11 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
         return new KvResult(KvStatus.Done, state.Revision, version.Version, 0, WantsPrevious ? was.Live?.ToItem() : null);
     }
 
-    private static bool TryReadLease(byte flags, ref ReadOnlySpan<byte> rest, out PutLease lease)
+    private static bool TryReadLease(byte flags, ref ReadOnlySpan<byte> rest, out LeaseBinding lease)
     {
-        PutLeaseKind kind = (PutLeaseKind)((flags & LeaseFlags) >> LeaseShift);
+        LeaseBindingKind kind = (LeaseBindingKind)((flags & LeaseFlags) >> LeaseShift);
         lease = default;
-        if (kind == PutLeaseKind.None)
+        if (kind == LeaseBindingKind.None)
         {
             return true;
         }
@@ -231,7 +232,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
             return false;
         }
 
-        lease = PutLease.Read(kind, BinaryPrimitives.ReadInt64LittleEndian(rest));
+        lease = LeaseBinding.Read(kind, BinaryPrimitives.ReadInt64LittleEndian(rest));
         rest = rest[sizeof(long)..];
         return lease.IsWellFormed;
     }

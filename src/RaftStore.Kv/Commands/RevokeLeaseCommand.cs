@@ -69,7 +69,7 @@ public readonly record struct RevokeLeaseCommand(long Id) : ICommand<RevokeLease
         state.EndLockClaim(lease.Id);
         foreach (byte[] key in lease.KeySet)
         {
-            VersionedKey held = state.Versions.Find(key);
+            KeyLookupResult held = state.Versions.Find(key);
             KvInvariant.Check(held.Live?.Stamp.Lease == lease.Id, "a lease held a key that does not belong to it");
             state.Delete(held, hasExpired ? lease.Id : 0);
             yield return null;

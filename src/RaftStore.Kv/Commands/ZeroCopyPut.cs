@@ -9,7 +9,7 @@ public readonly ref struct ZeroCopyPut : IKvCommand
     private readonly ReadOnlySpan<byte> _key;
     private readonly KvCondition _condition;
     private readonly bool _wantsPrevious;
-    private readonly PutLease _lease;
+    private readonly LeaseBinding _lease;
 
     /// <summary>Creates a put.</summary>
     /// <param name="command">A buffer that holds <see cref="PutCommand.PrefixBytes"/> free bytes, followed by the value. The command owns the buffer until the
@@ -18,7 +18,7 @@ public readonly ref struct ZeroCopyPut : IKvCommand
     /// <param name="condition">The condition for the put.</param>
     /// <param name="wantsPrevious">True if the result should contain the previous item.</param>
     /// <param name="lease">The key's lease.</param>
-    public ZeroCopyPut(Memory<byte> command, ReadOnlySpan<byte> key, KvCondition condition, bool wantsPrevious, PutLease lease = default)
+    public ZeroCopyPut(Memory<byte> command, ReadOnlySpan<byte> key, KvCondition condition, bool wantsPrevious, LeaseBinding lease = default)
     {
         _command = command;
         _key = key;

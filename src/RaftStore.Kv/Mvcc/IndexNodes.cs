@@ -4,7 +4,7 @@ using RaftStore.Kv.Memory;
 namespace RaftStore.Kv.Mvcc;
 
 /// <summary>Whether a version is live, a tombstone, or superseded.</summary>
-internal enum SlotState
+internal enum VersionState
 {
     /// <summary>The newest version is a tombstone.</summary>
     Deleted,
@@ -17,16 +17,16 @@ internal enum SlotState
 }
 
 /// <summary>An entry of the index: the address of a version, and its state.</summary>
-internal readonly struct Slot(long address, SlotState state)
+internal readonly struct IndexSlot(long address, VersionState state)
 {
     private readonly long _bits = (address << 2) | (long)state;
 
     internal long Address => _bits >> 2;
 
-    internal SlotState State => (SlotState)(_bits & 3);
+    internal VersionState State => (VersionState)(_bits & 3);
 
     /// <summary>1 if the slot is live, otherwise 0.</summary>
-    internal int LiveCount => (int)(_bits & (long)SlotState.Live);
+    internal int LiveCount => (int)(_bits & (long)VersionState.Live);
 }
 
 /// <summary>A node of <see cref="VersionIndex"/>.</summary>
@@ -38,12 +38,12 @@ internal abstract class IndexNode
     /// <summary>The approximate offset at which this class's fields end within the object, in bytes.</summary>
     internal const int HeadBytes = (Capacity * sizeof(uint)) + 96;
 
-    private KeyHeads _heads = new();
+    private AbbreviatedKeys _heads = new();
 
     internal InnerNode? Parent { get; set; }
 
     /// <summary>The abbreviated key of each slot or separator.</summary>
-    internal ref KeyHeads Heads => ref _heads;
+    internal ref AbbreviatedKeys Heads => ref _heads;
 
     /// <summary>The number of slots or children.</summary>
     internal abstract int Count { get; }
@@ -81,7 +81,7 @@ internal sealed class LeafNode : IndexNode
 
     internal override int Count => _count;
 
-    internal Span<Slot> Slots => ((Span<Slot>)_slots)[.._count];
+    internal Span<IndexSlot> Slots => ((Span<IndexSlot>)_slots)[.._count];
 
     internal LeafNode? Previous { get; set; }
 
@@ -99,7 +99,7 @@ internal sealed class LeafNode : IndexNode
     internal int CountLive(int end)
     {
         int live = 0;
-        foreach (Slot slot in Slots[..end])
+        foreach (IndexSlot slot in Slots[..end])
         {
             live += slot.LiveCount;
         }
@@ -108,9 +108,9 @@ internal sealed class LeafNode : IndexNode
     }
 
     /// <summary>Removes slots at a position, and inserts the added slots there.</summary>
-    internal void Splice(int position, int removed, params ReadOnlySpan<Slot> added)
+    internal void Splice(int position, int removed, params ReadOnlySpan<IndexSlot> added)
     {
-        Span<Slot> all = _slots;
+        Span<IndexSlot> all = _slots;
         all[(position + removed).._count].CopyTo(all[(position + added.Length)..]);
         added.CopyTo(all[position..]);
         _count += added.Length - removed;
@@ -119,7 +119,7 @@ internal sealed class LeafNode : IndexNode
     [InlineArray(Capacity)]
     private struct SlotArray
     {
-        private Slot _first;
+        private IndexSlot _first;
     }
 }
 
@@ -175,7 +175,7 @@ internal readonly record struct IndexCursor(LeafNode Leaf, int Position)
     /// <summary>False at the end of a leaf.</summary>
     internal bool HasSlot => Position < Leaf.Count;
 
-    internal Slot Slot => Leaf.Slots[Position];
+    internal IndexSlot Slot => Leaf.Slots[Position];
 
     /// <summary>The normalized position after this slot.</summary>
     internal IndexCursor Next => new IndexCursor(Leaf, Position + 1).Normalized;

@@ -26,7 +26,7 @@ internal readonly record struct ChangeId(long Revision, int Ordinal) : IComparab
 /// <param name="Lease">The key's lease; 0 for none. In a tombstone: the lease whose expiry deleted the key.</param>
 /// <param name="ClusterTimeMs">Cluster time of the entry that created this version. Used to compute the age of history.</param>
 /// <param name="Ordinal">See <see cref="ChangeId"/>.</param>
-internal readonly record struct VersionStamp(long CreateRevision, long ModRevision, long Version, long Lease, long ClusterTimeMs, int Ordinal = 0)
+internal readonly record struct VersionMetadata(long CreateRevision, long ModRevision, long Version, long Lease, long ClusterTimeMs, int Ordinal = 0)
 {
     internal ChangeId Id => new(ModRevision, Ordinal);
 
@@ -65,12 +65,12 @@ internal readonly struct KeyVersion
         long timeMs = ReadVarint(record, ref at);
         long version = ReadVarint(record, ref at);
         long age = ReadVarint(record, ref at);
-        Stamp = new VersionStamp(version == 0 ? 0 : revision - age, revision, version, ReadVarint(record, ref at), timeMs, ordinal);
+        Stamp = new VersionMetadata(version == 0 ? 0 : revision - age, revision, version, ReadVarint(record, ref at), timeMs, ordinal);
     }
 
     internal long Address { get; }
 
-    internal VersionStamp Stamp { get; }
+    internal VersionMetadata Stamp { get; }
 
     internal ReadOnlySpan<byte> Key => KeyAt(_arena, Address);
 
@@ -94,7 +94,7 @@ internal readonly struct KeyVersion
         set => BinaryPrimitives.WriteInt64LittleEndian(_arena[Address][^sizeof(long)..], value);
     }
 
-    internal static KeyVersion Create(Arena arena, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in VersionStamp stamp)
+    internal static KeyVersion Create(Arena arena, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in VersionMetadata stamp)
     {
         KvInvariant.Check(key.Length is > 0 and <= HardLimits.MaxKeyBytes && !stamp.IsTombstone, "a version has an impossible key or stamp");
         if (value.Length is < ValueCompression.MinValueBytes or > ValueCompression.MaxValueBytes)
@@ -110,7 +110,7 @@ internal readonly struct KeyVersion
     }
 
     /// <summary>Writes the tombstone of a version.</summary>
-    internal static KeyVersion CreateTombstone(Arena arena, long deletedAddress, in VersionStamp stamp)
+    internal static KeyVersion CreateTombstone(Arena arena, long deletedAddress, in VersionMetadata stamp)
     {
         Span<byte> address = stackalloc byte[sizeof(long)];
         BinaryPrimitives.WriteInt64LittleEndian(address, deletedAddress);
@@ -139,7 +139,7 @@ internal readonly struct KeyVersion
 
     private static int KeyBytesOf(ReadOnlySpan<byte> record) => BinaryPrimitives.ReadInt32LittleEndian(record) & (CompressedFlag - 1);
 
-    private static KeyVersion Write(Arena arena, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in VersionStamp stamp, int flags = 0)
+    private static KeyVersion Write(Arena arena, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in VersionMetadata stamp, int flags = 0)
     {
         Span<byte> header = stackalloc byte[MaxHeaderBytes];
         int length = StampAt;

@@ -12,7 +12,7 @@ public readonly ref struct KvItemSpan
     private readonly bool _isCompressed;
 
     /// <param name="stored">The key, directly followed by the value, which may be compressed; see <see cref="ValueCompression"/>.</param>
-    internal KvItemSpan(ReadOnlySpan<byte> stored, int keyBytes, scoped in VersionStamp stamp, bool isCompressed = false)
+    internal KvItemSpan(ReadOnlySpan<byte> stored, int keyBytes, scoped in VersionMetadata stamp, bool isCompressed = false)
     {
         _stored = stored;
         (_keyBytes, _isCompressed, Stamp) = (keyBytes, isCompressed, stamp);
@@ -45,7 +45,7 @@ public readonly ref struct KvItemSpan
     /// <summary>The key's lease, or the lease whose expiry deleted the key; 0 for none.</summary>
     public long Lease => Stamp.Lease;
 
-    internal VersionStamp Stamp { get; }
+    internal VersionMetadata Stamp { get; }
 
     /// <summary>The same item with an empty value.</summary>
     public KvItemSpan WithoutValue() => new(Key, _keyBytes, Stamp);

@@ -11,7 +11,7 @@ public sealed class RangeCursor
     private readonly ChangeId _asOf;
     private readonly Action? _onProgress;
     private RangeScan _scan;
-    private List<(byte[] KeyAndValue, int KeyBytes, VersionStamp Stamp)>? _sorted;
+    private List<(byte[] KeyAndValue, int KeyBytes, VersionMetadata Stamp)>? _sorted;
     private int _taken;
 
     /// <param name="asOf">The point in history to read at, unless the query specifies a revision.</param>
@@ -76,7 +76,7 @@ public sealed class RangeCursor
 
         for (_sorted ??= Sort(); _taken < _sorted.Count;)
         {
-            (byte[] keyAndValue, int keyBytes, VersionStamp stamp) = _sorted[_taken];
+            (byte[] keyAndValue, int keyBytes, VersionMetadata stamp) = _sorted[_taken];
             if (!Offer(new KvItemSpan(keyAndValue, keyBytes, stamp), visitor))
             {
                 return More;
@@ -153,9 +153,9 @@ public sealed class RangeCursor
     private KvItemSpan ToSort(in KvItemSpan item) => Query.KeysOnly && Query.Order != ItemOrder.Value ? item.WithoutValue() : item;
 
     /// <summary>The first items in the query's order: as many as the limit allows, plus one.</summary>
-    private List<(byte[], int, VersionStamp)> Sort()
+    private List<(byte[], int, VersionMetadata)> Sort()
     {
-        List<(byte[], int, VersionStamp)> items = [];
+        List<(byte[], int, VersionMetadata)> items = [];
         ItemVisitor collect = (in KvItemSpan item) =>
         {
             if (Matches(item) && items.Count < MaxSortedItems)
@@ -178,7 +178,7 @@ public sealed class RangeCursor
         return items;
     }
 
-    private int Compare((byte[] Bytes, int KeyBytes, VersionStamp Stamp) left, (byte[] Bytes, int KeyBytes, VersionStamp Stamp) right)
+    private int Compare((byte[] Bytes, int KeyBytes, VersionMetadata Stamp) left, (byte[] Bytes, int KeyBytes, VersionMetadata Stamp) right)
     {
         int order = Query.Order switch
         {

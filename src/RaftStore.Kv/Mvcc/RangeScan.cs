@@ -26,7 +26,7 @@ internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asO
     /// <exception cref="RevisionCompactedException">The versions to read have been reclaimed.</exception>
     internal bool VisitBatch(ItemVisitor visitor, int maxKeys = VersionStore.ReadBatch)
     {
-        using StoreLock.Scope scope = store.EnterRead(asOf);
+        using StoreLock.LockScope scope = store.EnterRead(asOf);
         for (long bytes = 0; !IsOver && maxKeys > 0 && bytes < BatchBytes; maxKeys--)
         {
             if (_generation != store.Index.Generation)
@@ -84,7 +84,7 @@ internal sealed class RangeScan(VersionStore store, KeyRange range, ChangeId asO
 
         IndexCursor next = isReverse ? at : at.Next;
         bool exists = !version.Stamp.Id.IsAfter(asOf);
-        if (at.Slot.State == SlotState.Superseded || (isReverse && at.Previous?.Slot.State == SlotState.Superseded))
+        if (at.Slot.State == VersionState.Superseded || (isReverse && at.Previous?.Slot.State == VersionState.Superseded))
         {
             IndexCursor after = isReverse ? store.Index.Seek(key, asOf) : store.Index.SeekFrom(at, key, asOf);
             next = isReverse ? store.Index.Seek(key) : store.Index.SeekFrom(after, key, ChangeId.Latest);

@@ -16,7 +16,7 @@ internal sealed class StoreLock
     private int _writerTurns;
 
     /// <summary>Takes the read lock, unless this thread is the writer.</summary>
-    internal Scope Read()
+    internal LockScope Read()
     {
         if (_lock.IsWriteLockHeld)
         {
@@ -24,11 +24,11 @@ internal sealed class StoreLock
         }
 
         _lock.EnterReadLock();
-        return new Scope(_lock, isWriter: false);
+        return new LockScope(_lock, isWriter: false);
     }
 
     /// <summary>Takes the write lock. Apply thread only.</summary>
-    internal Scope Write()
+    internal LockScope Write()
     {
         _writerTurns = _lock.WaitingReadCount > 0 ? _writerTurns + 1 : 0;
         for (int i = 0; _writerTurns > MaxWriterTurns && i < MaxYields && _lock.WaitingReadCount > 0; i++)
@@ -37,11 +37,11 @@ internal sealed class StoreLock
         }
 
         _lock.EnterWriteLock();
-        return new Scope(_lock, isWriter: true);
+        return new LockScope(_lock, isWriter: true);
     }
 
     /// <summary>Releases the lock when it is disposed.</summary>
-    internal readonly ref struct Scope(ReaderWriterLockSlim? held, bool isWriter)
+    internal readonly ref struct LockScope(ReaderWriterLockSlim? held, bool isWriter)
     {
         public void Dispose()
         {

@@ -73,7 +73,7 @@ internal sealed class VersionIndex(Arena arena)
     /// <summary><see cref="Seek"/> within one leaf.</summary>
     internal IndexCursor SeekIn(LeafNode leaf, ReadOnlySpan<byte> key, ChangeId id)
     {
-        ReadOnlySpan<Slot> slots = leaf.Slots;
+        ReadOnlySpan<IndexSlot> slots = leaf.Slots;
         (int low, int high) = leaf.Heads.Narrow(key);
         while (low < high)
         {
@@ -110,7 +110,7 @@ internal sealed class VersionIndex(Arena arena)
     }
 
     /// <summary>Adds a slot at a position from <see cref="Seek"/> or <see cref="End"/>.</summary>
-    internal void Insert(IndexCursor at, Slot slot, long revision)
+    internal void Insert(IndexCursor at, IndexSlot slot, long revision)
     {
         LeafNode leaf = at.Leaf;
         leaf.Splice(at.Position, 0, slot);
@@ -126,7 +126,7 @@ internal sealed class VersionIndex(Arena arena)
 
     /// <summary>Changes a slot. Cursors stay valid.</summary>
     /// <param name="revision">The revision that changes the slot's state; 0 if the state is unchanged.</param>
-    internal static void Replace(IndexCursor at, Slot slot, long revision = 0)
+    internal static void Replace(IndexCursor at, IndexSlot slot, long revision = 0)
     {
         AddToCounts(at.Leaf, 0, slot.LiveCount - at.Slot.LiveCount, revision);
         at.Leaf.Slots[at.Position] = slot;
@@ -181,7 +181,7 @@ internal sealed class VersionIndex(Arena arena)
         }
     }
 
-    private bool IsAfter(Slot slot, ReadOnlySpan<byte> key, ChangeId id)
+    private bool IsAfter(IndexSlot slot, ReadOnlySpan<byte> key, ChangeId id)
     {
         int order = KeyVersion.KeyAt(arena, slot.Address).SequenceCompareTo(key);
         return order > 0 || (order == 0 && id.Revision != long.MaxValue && new KeyVersion(arena, slot.Address).Stamp.Id.IsAfter(id));

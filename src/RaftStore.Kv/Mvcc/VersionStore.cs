@@ -6,7 +6,7 @@ namespace RaftStore.Kv.Mvcc;
 /// <summary>A key's newest version, and the position for its next version. Valid until the store changes.</summary>
 /// <param name="After">The position after the key's versions.</param>
 /// <param name="Newest">A tombstone if the key was deleted but not yet reclaimed; null if the store has no version of the key.</param>
-internal readonly record struct VersionedKey(IndexCursor After, KeyVersion? Newest)
+internal readonly record struct KeyLookupResult(IndexCursor After, KeyVersion? Newest)
 {
     /// <summary>True if the key exists.</summary>
     internal bool IsLive => Newest is { IsTombstone: false };
@@ -60,9 +60,9 @@ internal sealed class VersionStore : IDisposable
 
     /// <summary>Takes the read lock for a read at the given point in history.</summary>
     /// <exception cref="RevisionCompactedException">The versions to read have been reclaimed.</exception>
-    internal StoreLock.Scope EnterRead(ChangeId asOf)
+    internal StoreLock.LockScope EnterRead(ChangeId asOf)
     {
-        StoreLock.Scope scope = Lock.Read();
+        StoreLock.LockScope scope = Lock.Read();
         if (ChangeId.EndOf(ReclaimedRevision).IsAfter(asOf))
         {
             scope.Dispose();
@@ -75,26 +75,26 @@ internal sealed class VersionStore : IDisposable
     /// <summary>Looks up a key before a write.</summary>
     /// <param name="key">The key.</param>
     /// <param name="likelyLeaf">A hint, which may be any current or former node of the index; see <see cref="VersionIndex.FindLeaves"/>.</param>
-    internal VersionedKey Find(ReadOnlySpan<byte> key, IndexNode? likelyLeaf = null)
+    internal KeyLookupResult Find(ReadOnlySpan<byte> key, IndexNode? likelyLeaf = null)
     {
         // The leaf is only a hint. But if the key falls between two of its slots, the leaf must be the right one.
         IndexCursor after = likelyLeaf is LeafNode { Count: > 1 } leaf && Index.SeekIn(leaf, key, ChangeId.Latest) is { Position: > 0, HasSlot: true } inside
             ? inside : Index.Seek(key, ChangeId.Latest);
-        return new VersionedKey(after, VersionBefore(after, key));
+        return new KeyLookupResult(after, VersionBefore(after, key));
     }
 
     /// <summary>The key's newest version at the given point in history; null if there was none. The version may be a tombstone.</summary>
     internal KeyVersion? Find(ReadOnlySpan<byte> key, ChangeId asOf) => VersionBefore(Index.Seek(key, asOf), key);
 
     /// <summary>The version that an event replaced or deleted; null if the event created the key.</summary>
-    internal KeyVersion? FindReplaced(ReadOnlySpan<byte> key, in VersionStamp stamp)
+    internal KeyVersion? FindReplaced(ReadOnlySpan<byte> key, in VersionMetadata stamp)
         => stamp.Version == 1 ? null : Find(key, stamp.Id with { Ordinal = stamp.Ordinal - 1 });
 
     /// <summary>Adds a key's next version.</summary>
     /// <param name="was">The result of <c>Find</c> for the key.</param>
     /// <param name="stamp">Must be later than the key's newest version. For a tombstone, the key must exist, and key and value are ignored.</param>
     /// <param name="isEvent">False for a version that is loaded from a snapshot and predates the retained history.</param>
-    internal KeyVersion Append(in VersionedKey was, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in VersionStamp stamp, bool isEvent = true)
+    internal KeyVersion Append(in KeyLookupResult was, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in VersionMetadata stamp, bool isEvent = true)
     {
         KvInvariant.Check(was.Newest is not { } newest || stamp.Id.IsAfter(newest.Stamp.Id), "a key was written twice by one change");
         KvInvariant.Check(was.IsLive || !stamp.IsTombstone, "a key that does not exist was deleted");
@@ -102,10 +102,10 @@ internal sealed class VersionStore : IDisposable
             ? KeyVersion.CreateTombstone(_arena, was.Newest!.Value.Address, stamp) : KeyVersion.Create(_arena, key, value, stamp);
         if (was.Newest is { Address: var older })
         {
-            VersionIndex.Replace(was.After.Previous!.Value, new Slot(older, SlotState.Superseded), stamp.ModRevision);
+            VersionIndex.Replace(was.After.Previous!.Value, new IndexSlot(older, VersionState.Superseded), stamp.ModRevision);
         }
 
-        Index.Insert(was.After, new Slot(version.Address, stamp.IsTombstone ? SlotState.Deleted : SlotState.Live), stamp.ModRevision);
+        Index.Insert(was.After, new IndexSlot(version.Address, stamp.IsTombstone ? VersionState.Deleted : VersionState.Live), stamp.ModRevision);
         if (isEvent)
         {
             Events.Append(version.Address);
@@ -154,7 +154,7 @@ internal sealed class VersionStore : IDisposable
 
         while (position > first)
         {
-            using StoreLock.Scope scope = EnterRead(asOf);
+            using StoreLock.LockScope scope = EnterRead(asOf);
             count -= CountCreated(range, ref position, Math.Max(first, position - ReadBatch));
         }
 
@@ -243,13 +243,13 @@ internal sealed class VersionStore : IDisposable
         IndexCursor at = SlotOf(version);
         long position = version.ModRevision < ReclaimedRevision ? -1 : FindEventAfter(version.Stamp.Id, version.Key) - 1;
         long address = _arena.Move(version.Address);
-        VersionIndex.Replace(at, new Slot(address, at.Slot.State));
+        VersionIndex.Replace(at, new IndexSlot(address, at.Slot.State));
         if (position >= Events.Start && Events[position] == version.Address)
         {
             Events[position] = address;
         }
 
-        if (at.Slot.State == SlotState.Superseded && this[at.Next.Slot.Address] is { IsTombstone: true } tombstone)
+        if (at.Slot.State == VersionState.Superseded && this[at.Next.Slot.Address] is { IsTombstone: true } tombstone)
         {
             tombstone.DeletedAddress = address;
         }
@@ -258,7 +258,7 @@ internal sealed class VersionStore : IDisposable
     /// <summary>Frees all memory. Every later read throws <c>RevisionCompactedException</c>.</summary>
     public void Dispose()
     {
-        using StoreLock.Scope scope = Lock.Write();
+        using StoreLock.LockScope scope = Lock.Write();
         ReclaimedRevision = long.MaxValue;
         _arena.Dispose();
     }
@@ -277,8 +277,8 @@ internal sealed class VersionStore : IDisposable
 
     private void Remove(IndexCursor at)
     {
-        Slot slot = at.Slot;
-        KvInvariant.Check(slot.State != SlotState.Live, "a live version was reclaimed");
+        IndexSlot slot = at.Slot;
+        KvInvariant.Check(slot.State != VersionState.Live, "a live version was reclaimed");
         Index.Remove(at);
         _arena.Free(slot.Address);
     }

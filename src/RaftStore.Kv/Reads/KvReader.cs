@@ -76,7 +76,7 @@ public sealed class KvReader : IDisposable
     /// <param name="valueBytes">The value's length, even if the value is left out.</param>
     public bool TryGet(ReadOnlySpan<byte> key, long revision, int maxValueBytes, out KvItem item, out int valueBytes)
     {
-        using StoreLock.Scope scope = Enter(key, revision);
+        using StoreLock.LockScope scope = Enter(key, revision);
         KvItemSpan found = Store.Find(key, ChangeId.EndOf(revision)) is { IsTombstone: false } version ? version.AsSpan() : default;
         valueBytes = found.ValueLength;
         item = found.Version == 0 ? default : (valueBytes > maxValueBytes ? found.WithoutValue() : found).ToItem();
@@ -88,7 +88,7 @@ public sealed class KvReader : IDisposable
     /// <returns>0 if the key existed then, or has no earlier version that can be read.</returns>
     public long DeletedRevision(ReadOnlySpan<byte> key, long revision)
     {
-        using StoreLock.Scope scope = Enter(key, revision);
+        using StoreLock.LockScope scope = Enter(key, revision);
         return Store.Find(key, ChangeId.EndOf(revision)) is { IsTombstone: true } end && end.ModRevision > View.CompactedRevision ? end.ModRevision : 0;
     }
 
@@ -125,7 +125,7 @@ public sealed class KvReader : IDisposable
         for ((long position, long end) = (FindFirstChange(revision), View.ChangeCount); position < end;)
         {
             NoteProgress();
-            using StoreLock.Scope scope = Store.EnterRead(ChangeId.EndOf(revision));
+            using StoreLock.LockScope scope = Store.EnterRead(ChangeId.EndOf(revision));
             for (int cost = 0; position < end && cost < VersionStore.ReadBatch; position++)
             {
                 KvItemSpan item = Store.EventAt(position).AsSpan();
@@ -199,11 +199,11 @@ public sealed class KvReader : IDisposable
         View.Demand(KeyRange.From(default));
         ArgumentOutOfRangeException.ThrowIfLessThan(revision + 1, FirstChange);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(revision, View.Revision);
-        using StoreLock.Scope scope = Store.EnterRead(ChangeId.EndOf(revision));
+        using StoreLock.LockScope scope = Store.EnterRead(ChangeId.EndOf(revision));
         return Store.FindEventAfter(ChangeId.EndOf(revision));
     }
 
-    private StoreLock.Scope Enter(scoped ReadOnlySpan<byte> key, long revision)
+    private StoreLock.LockScope Enter(scoped ReadOnlySpan<byte> key, long revision)
     {
         View.Demand(key);
         CheckRevision(revision);
@@ -212,7 +212,7 @@ public sealed class KvReader : IDisposable
 
     private void CheckRevision(long revision)
     {
-        if (View.ReadabilityOf(revision) != RevisionReadability.Readable)
+        if (View.ReadabilityOf(revision) != RevisionAvailability.Readable)
         {
             throw new ArgumentOutOfRangeException(nameof(revision),
                 string.Create(CultureInfo.InvariantCulture, $"Revision {revision} cannot be read: only {View.CompactedRevision} to {View.Revision} can."));

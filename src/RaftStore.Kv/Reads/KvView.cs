@@ -132,14 +132,14 @@ public sealed class KvView
         => Summary.Tables.Get<TView>();
 
     /// <summary>Whether a revision can be read through this view.</summary>
-    public RevisionReadability ReadabilityOf(long revision)
+    public RevisionAvailability ReadabilityOf(long revision)
     {
         if (revision < CompactedRevision)
         {
-            return RevisionReadability.Compacted;
+            return RevisionAvailability.Compacted;
         }
 
-        return revision > Revision ? RevisionReadability.Future : RevisionReadability.Readable;
+        return revision > Revision ? RevisionAvailability.Future : RevisionAvailability.Readable;
     }
 
     /// <exception cref="AccessDeniedException"><paramref name="isAllowed"/> is false.</exception>

@@ -11,7 +11,7 @@ internal static class ReadOnlyTransaction
     internal static KvResult Read(TransactionPlan plan, VersionStore store, KvView view)
     {
         ChangeId asOf = ChangeId.EndOf(view.Revision);
-        TransactionCost cost = new(store, asOf, view.Limits, new RevisionLimits(view.CompactedRevision, view.Revision));
+        TransactionCost cost = new(store, asOf, view.Limits, new RevisionBounds(view.CompactedRevision, view.Revision));
         TransactionBranch chosen = new(plan);
         foreach (object? _ in cost.Check(plan, chosen))
         {
@@ -22,7 +22,7 @@ internal static class ReadOnlyTransaction
             return new KvResult(cost.Status, view.Revision, 0, 0, null);
         }
 
-        InlineBudget budget = cost.Inline;
+        InlineItemBudget budget = cost.Inline;
         return Read(chosen);
 
         KvResult Read(TransactionBranch branch) => branch.Result(view.Revision, Array.ConvertAll(branch.Operations, operation =>

@@ -22,12 +22,12 @@ public sealed class KvSnapshotLoader
     private VersionTotals _totals;
 
     // The key's previous version, and that version's size (0 for a tombstone).
-    private VersionStamp _previous;
+    private VersionMetadata _previous;
     private KeyVersion? _previousVersion;
     private int _previousBytes;
 
     // The current part is read into _target. It is _wantedBytes long, and _filledBytes have arrived so far.
-    private Part _part = Part.Header;
+    private SnapshotSection _part = SnapshotSection.Header;
     private byte[] _target;
     private int _filledBytes;
     private int _wantedBytes = SnapshotFormat.HeaderBytes;
@@ -36,12 +36,12 @@ public sealed class KvSnapshotLoader
     private KvState? _state;
     private UInt128 _hash;
     private int _tablesLeft;
-    private Table? _table;
+    private StateTable? _table;
     private long _recordsLeft;
     private int _keyBytes;
     private long _keysLeft;
     private long _versionsLeft;
-    private VersionStamp _stamp;
+    private VersionMetadata _stamp;
 
     /// <summary>Creates a loader that expects the first byte.</summary>
     public KvSnapshotLoader()
@@ -58,7 +58,7 @@ public sealed class KvSnapshotLoader
         _checksOnly = checksOnly;
     }
 
-    private enum Part
+    private enum SnapshotSection
     {
         Header,
         TableHeader,
@@ -80,7 +80,7 @@ public sealed class KvSnapshotLoader
         {
             while (!block.IsEmpty)
             {
-                if (_part is Part.End or Part.Refused)
+                if (_part is SnapshotSection.End or SnapshotSection.Refused)
                 {
                     throw Invalid($"The snapshot has data after its last key, or after a part that was refused.");
                 }
@@ -94,7 +94,7 @@ public sealed class KvSnapshotLoader
         }
         catch (FormatException)
         {
-            _part = Part.Refused;
+            _part = SnapshotSection.Refused;
             throw;
         }
     }
@@ -103,13 +103,13 @@ public sealed class KvSnapshotLoader
     /// <exception cref="FormatException">The snapshot is incomplete, or does not match its own state hash.</exception>
     public KvSnapshotInfo Check()
     {
-        if (_part != Part.End || _header is null)
+        if (_part != SnapshotSection.End || _header is null)
         {
             throw Invalid($"The snapshot ends before its last key, or part of it was refused.");
         }
 
         // A loader can be completed only once. Otherwise two stores would share the same mutable state.
-        _part = Part.Refused;
+        _part = SnapshotSection.Refused;
         StateSummary counted = _header with { VersionSum = _totals.HashSum };
         return counted.Matches(_totals) && counted.Hash() == _hash
             ? new KvSnapshotInfo(counted.Revision, counted.CompactedRevision, counted.AppliedIndex, counted.ClusterTimeMs, _totals.LiveKeys, _totals.Versions,
@@ -132,32 +132,32 @@ public sealed class KvSnapshotLoader
     // A part may be empty, so several parts can complete without new input.
     private void TakeFullParts()
     {
-        while (_filledBytes == _wantedBytes && _part != Part.End)
+        while (_filledBytes == _wantedBytes && _part != SnapshotSection.End)
         {
             switch (_part)
             {
-                case Part.Header:
+                case SnapshotSection.Header:
                     TakeHeader();
                     break;
-                case Part.TableHeader:
+                case SnapshotSection.TableHeader:
                     TakeTableHeader();
                     break;
-                case Part.RecordHeader:
+                case SnapshotSection.RecordHeader:
                     TakeRecordHeader();
                     break;
-                case Part.Record:
+                case SnapshotSection.Record:
                     TakeRecord();
                     break;
-                case Part.KeyHeader:
+                case SnapshotSection.KeyHeader:
                     TakeKeyHeader();
                     break;
-                case Part.Key:
+                case SnapshotSection.Key:
                     TakeKey();
                     break;
-                case Part.VersionHeader:
+                case SnapshotSection.VersionHeader:
                     TakeVersionHeader();
                     break;
-                case Part.Value:
+                case SnapshotSection.Value:
                     TakeVersion();
                     break;
                 default:
@@ -190,7 +190,7 @@ public sealed class KvSnapshotLoader
             throw Invalid($"The snapshot holds a record of {recordBytes} bytes.");
         }
 
-        Expect(Part.Record, new byte[recordBytes], (int)recordBytes);
+        Expect(SnapshotSection.Record, new byte[recordBytes], (int)recordBytes);
     }
 
     private void TakeRecord()
@@ -214,7 +214,7 @@ public sealed class KvSnapshotLoader
         }
 
         _keyBytes = (int)keyBytes;
-        Expect(Part.Key, _keyAndValue, _keyBytes);
+        Expect(SnapshotSection.Key, _keyAndValue, _keyBytes);
     }
 
     private void TakeKey()
@@ -228,7 +228,7 @@ public sealed class KvSnapshotLoader
         key.CopyTo(_lastKey);
         (_lastKeyBytes, _previous, _previousVersion, _previousBytes) = (_keyBytes, default, null, 0);
         _totals.Keys++;
-        Expect(Part.VersionHeader, _numbers, SnapshotFormat.VersionHeaderBytes);
+        Expect(SnapshotSection.VersionHeader, _numbers, SnapshotFormat.VersionHeaderBytes);
     }
 
     private void TakeVersionHeader()
@@ -249,7 +249,7 @@ public sealed class KvSnapshotLoader
             Array.Resize(ref _keyAndValue, Math.Max(_keyBytes + valueBytes, _keyAndValue.Length / 4 * 5));
         }
 
-        Expect(Part.Value, _keyAndValue, _keyBytes + valueBytes, _keyBytes);
+        Expect(SnapshotSection.Value, _keyAndValue, _keyBytes + valueBytes, _keyBytes);
     }
 
     private void TakeVersion()
@@ -261,12 +261,12 @@ public sealed class KvSnapshotLoader
         {
             VersionStore store = _state!.Versions;
             bool isEvent = _stamp.ModRevision > _header!.DroppedRevision;
-            _previousVersion = store.Append(new VersionedKey(store.Index.End, _previousVersion), version.Key, version.Value, _stamp, isEvent);
+            _previousVersion = store.Append(new KeyLookupResult(store.Index.End, _previousVersion), version.Key, version.Value, _stamp, isEvent);
         }
 
         if (--_versionsLeft > 0)
         {
-            Expect(Part.VersionHeader, _numbers, SnapshotFormat.VersionHeaderBytes);
+            Expect(SnapshotSection.VersionHeader, _numbers, SnapshotFormat.VersionHeaderBytes);
             return;
         }
 
@@ -283,7 +283,7 @@ public sealed class KvSnapshotLoader
     {
         if (_recordsLeft > 0)
         {
-            Expect(Part.RecordHeader, _numbers, TableView.RecordHeaderBytes);
+            Expect(SnapshotSection.RecordHeader, _numbers, TableView.RecordHeaderBytes);
         }
         else
         {
@@ -295,7 +295,7 @@ public sealed class KvSnapshotLoader
     {
         if (_tablesLeft > 0)
         {
-            Expect(Part.TableHeader, _numbers, SnapshotFormat.TableHeaderBytes);
+            Expect(SnapshotSection.TableHeader, _numbers, SnapshotFormat.TableHeaderBytes);
             return;
         }
 
@@ -311,15 +311,15 @@ public sealed class KvSnapshotLoader
     {
         if (_keysLeft > 0)
         {
-            Expect(Part.KeyHeader, _numbers, SnapshotFormat.KeyHeaderBytes);
+            Expect(SnapshotSection.KeyHeader, _numbers, SnapshotFormat.KeyHeaderBytes);
         }
         else
         {
-            _part = Part.End;
+            _part = SnapshotSection.End;
         }
     }
 
-    private void Expect(Part part, byte[] target, int wantedBytes, int filledBytes = 0)
+    private void Expect(SnapshotSection part, byte[] target, int wantedBytes, int filledBytes = 0)
     {
         _part = part;
         _target = target;

@@ -157,7 +157,7 @@ internal static class SnapshotFormat
 
     internal static void WriteVersionHeader(Span<byte> target, in KvItemSpan version)
     {
-        VersionStamp stamp = version.Stamp;
+        VersionMetadata stamp = version.Stamp;
         BinaryPrimitives.WriteInt64LittleEndian(target, stamp.CreateRevision);
         BinaryPrimitives.WriteInt64LittleEndian(target[8..], stamp.ModRevision);
         BinaryPrimitives.WriteInt64LittleEndian(target[16..], stamp.Version);
@@ -168,9 +168,9 @@ internal static class SnapshotFormat
     }
 
     /// <exception cref="FormatException">The version header is invalid.</exception>
-    internal static VersionStamp ReadVersionHeader(ReadOnlySpan<byte> source, out int valueBytes)
+    internal static VersionMetadata ReadVersionHeader(ReadOnlySpan<byte> source, out int valueBytes)
     {
-        VersionStamp stamp = new(
+        VersionMetadata stamp = new(
             CreateRevision: BinaryPrimitives.ReadInt64LittleEndian(source),
             ModRevision: BinaryPrimitives.ReadInt64LittleEndian(source[8..]),
             Version: BinaryPrimitives.ReadInt64LittleEndian(source[16..]),

@@ -85,7 +85,7 @@ internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, I
     /// <returns>False after the last version.</returns>
     private bool CopyBatch()
     {
-        using StoreLock.Scope scope = store.EnterRead(_dropped);
+        using StoreLock.LockScope scope = store.EnterRead(_dropped);
         IndexCursor at = store.Index.Seek(_key, _after).Normalized;
         for (int i = 0; at.HasSlot; i++)
         {
@@ -100,7 +100,7 @@ internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, I
             if (_versionsLeft > 0)
             {
                 Copy(version.AsSpan());
-                at = _versionsLeft == 0 && at.Slot.State == SlotState.Superseded ? store.Index.SeekFrom(at, version.Key, ChangeId.Latest) : at.Next;
+                at = _versionsLeft == 0 && at.Slot.State == VersionState.Superseded ? store.Index.SeekFrom(at, version.Key, ChangeId.Latest) : at.Next;
             }
 
             if (i >= VersionStore.ReadBatch || _batch.WrittenCount >= BatchBytes)
@@ -120,7 +120,7 @@ internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, I
     {
         ReadOnlySpan<byte> key = oldest.Key;
         _versionsLeft = oldest.Stamp.Id.IsAfter(_last) ? 0 : 1;
-        if (at.Slot.State == SlotState.Superseded)
+        if (at.Slot.State == VersionState.Superseded)
         {
             at = store.Index.SeekFrom(at, key, _dropped);
             IndexCursor end = store.Index.SeekFrom(at, key, _last);

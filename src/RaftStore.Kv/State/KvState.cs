@@ -224,10 +224,10 @@ internal sealed class KvState
     /// <param name="was">The result of <c>Find</c> for the key.</param>
     /// <param name="lease">The id of the key's lease, which must exist; 0 for none.</param>
     /// <returns>The new version.</returns>
-    internal KeyVersion Put(in VersionedKey was, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long lease = 0)
+    internal KeyVersion Put(in KeyLookupResult was, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long lease = 0)
     {
         BeginRevision();
-        VersionStamp live = was.Live?.Stamp ?? new VersionStamp { CreateRevision = Revision };
+        VersionMetadata live = was.Live?.Stamp ?? new VersionMetadata { CreateRevision = Revision };
         KeyVersion version = Write(was, key, value, live.CreateRevision, live.Version + 1, lease);
         KvInvariant.Check(Leases.Move(key, live.Lease, lease), "a key was put under a lease that does not exist");
         return version;
@@ -235,7 +235,7 @@ internal sealed class KvState
 
     /// <summary>Deletes an existing key in the current revision.</summary>
     /// <param name="expiredLease">The id of the lease whose expiry deletes the key; 0 if a client deletes the key.</param>
-    internal void Delete(in VersionedKey was, long expiredLease = 0)
+    internal void Delete(in KeyLookupResult was, long expiredLease = 0)
     {
         BeginRevision();
         KeyVersion tombstone = Write(was, key: [], value: [], createRevision: 0, number: 0, expiredLease);
@@ -327,9 +327,9 @@ internal sealed class KvState
         Versions.EndLoading(DroppedRevision);
     }
 
-    private KeyVersion Write(in VersionedKey was, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long createRevision, long number, long lease)
+    private KeyVersion Write(in KeyLookupResult was, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long createRevision, long number, long lease)
     {
-        KeyVersion version = Versions.Append(was, key, value, new VersionStamp(createRevision, Revision, number, lease, ClusterTimeMs, IsV3 ? _changes : 0));
+        KeyVersion version = Versions.Append(was, key, value, new VersionMetadata(createRevision, Revision, number, lease, ClusterTimeMs, IsV3 ? _changes : 0));
         _totals.Add(version.AsSpan(), was.Live?.StoredBytes ?? 0);
 
         // A dropped tombstone may still be in memory.

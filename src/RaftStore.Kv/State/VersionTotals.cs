@@ -74,7 +74,7 @@ internal record struct VersionTotals
     /// <summary>Hashes a version's replicated data. The ordinal is packed into another field, so ordinal 0 gives the same hash as older builds.</summary>
     private static UInt128 Hash(in KvItemSpan version)
     {
-        VersionStamp stamp = version.Stamp;
+        VersionMetadata stamp = version.Stamp;
         UInt128 content = Hash128.Of(version.KeyAndValue);
         return Hash128.Of(
         [

@@ -140,7 +140,7 @@ public sealed class KvStore : IDisposable
             throw new UnknownCommandException(error) { IsRulesUpgrade = CommandList.Find(command) is CommandKind<UpgradeRulesCommand> };
         }
 
-        using StoreLock.Scope scope = _state.Versions.Lock.Write();
+        using StoreLock.LockScope scope = _state.Versions.Lock.Write();
         _entry.Begin(index, clusterTimeMs);
         if (CommandList.Find(command) is { } kind)
         {
@@ -157,7 +157,7 @@ public sealed class KvStore : IDisposable
     {
         KvInvariant.Check(_entry.IsOpen, "no entry is open");
         result = default;
-        using StoreLock.Scope scope = _state.Versions.Lock.Write();
+        using StoreLock.LockScope scope = _state.Versions.Lock.Write();
         if (!_entry.Continue(ref maxVersions) || !_state.TryEndEntry(maxVersions))
         {
             return false;
@@ -217,7 +217,7 @@ public sealed class KvStore : IDisposable
                 return true;
             }
 
-            using StoreLock.Scope scope = versions.Lock.Write();
+            using StoreLock.LockScope scope = versions.Lock.Write();
             if (canFree)
             {
                 versions.ReclaimOldestEvent();

@@ -4,7 +4,7 @@ using RaftStore.Kv.Auth;
 namespace RaftStore.Kv.Tables;
 
 /// <summary>All users, roles and tokens, and whether authentication is on.</summary>
-internal sealed class AuthTable : Table
+internal sealed class AuthTable : StateTable
 {
     private UInt128 _sum;
     private long _storedBytes;
@@ -90,7 +90,7 @@ public sealed class AuthView : TableView
     /// <summary>Maximum number of users, roles and tokens together.</summary>
     public const int MaxRecords = 10_000;
 
-    private readonly Lazy<ImmutableSortedDictionary<long, Holder>> _byNumber;
+    private readonly Lazy<ImmutableSortedDictionary<long, CachedAccount>> _byNumber;
     private readonly Lazy<ImmutableSortedDictionary<string, AuthAccount>> _bySecret;
 
     internal AuthView(long revision, bool isEnabled, ImmutableSortedDictionary<AuthId, AuthRecord> content, UInt128 sum)
@@ -100,8 +100,8 @@ public sealed class AuthView : TableView
         Content = content;
 
         // No node proposes two accounts with the same number or token. If an entry does contain duplicates, the first account wins.
-        _byNumber = new Lazy<ImmutableSortedDictionary<long, Holder>>(() =>
-            Accounts.DistinctBy(account => account.Number).ToImmutableSortedDictionary(account => account.Number, account => new Holder(account, this)));
+        _byNumber = new Lazy<ImmutableSortedDictionary<long, CachedAccount>>(() =>
+            Accounts.DistinctBy(account => account.Number).ToImmutableSortedDictionary(account => account.Number, account => new CachedAccount(account, this)));
         _bySecret = new Lazy<ImmutableSortedDictionary<string, AuthAccount>>(() =>
             Accounts.Where(account => account.IsToken).DistinctBy(account => account.Secret)
                 .ToImmutableSortedDictionary(account => account.Secret, account => account, StringComparer.Ordinal));
@@ -169,7 +169,7 @@ public sealed class AuthView : TableView
     }
 
     /// <summary>An account and its permissions, which are computed on first use.</summary>
-    private sealed class Holder(AuthAccount account, AuthView view)
+    private sealed class CachedAccount(AuthAccount account, AuthView view)
     {
         private AccountPermissions? _permissions;
 

@@ -1,7 +1,7 @@
 namespace RaftStore.Kv.Tables;
 
 /// <summary>Records whether the store was compacted at revision 0. That compaction drops nothing, but as in etcd it succeeds only once.</summary>
-internal sealed class CompactionTable : Table
+internal sealed class CompactionTable : StateTable
 {
     private static readonly CompactionView Never = new(isZeroCompacted: false);
     private static readonly CompactionView Done = new(isZeroCompacted: true);

@@ -5,7 +5,7 @@ namespace RaftStore.Kv.Tables;
 
 /// <summary>The results of commands that had an idempotency key. Results are never evicted early. Instead, a full table rejects new keys.</summary>
 /// <param name="leases">Records which keys of a session are settled. A key is settled once its result may be discarded.</param>
-internal sealed class IdempotencyTable(LeaseTable leases) : Table
+internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
 {
     /// <summary>Maximum number of results.</summary>
     internal const int MaxCount = 1_000_000;
@@ -24,7 +24,7 @@ internal sealed class IdempotencyTable(LeaseTable leases) : Table
 
     private readonly SortedDictionary<IdempotencyKey, long> _byKey = [];
     private readonly SortedDictionary<long, (int Count, long Bytes)> _usageByAccount = [];
-    private ImmutableSortedDictionary<long, RememberedResult> _results = ImmutableSortedDictionary<long, RememberedResult>.Empty;
+    private ImmutableSortedDictionary<long, IdempotencyRecord> _results = ImmutableSortedDictionary<long, IdempotencyRecord>.Empty;
     private UInt128 _sum;
     private long _storedBytes;
     private IdempotencyView? _view;
@@ -54,7 +54,7 @@ internal sealed class IdempotencyTable(LeaseTable leases) : Table
 
     /// <summary>The result for a key, or null. An expired result is evicted.</summary>
     /// <param name="afterMs">Results from this cluster time or earlier have expired.</param>
-    internal RememberedResult? Find(IdempotencyKey key, long afterMs)
+    internal IdempotencyRecord? Find(IdempotencyKey key, long afterMs)
     {
         if (!_byKey.TryGetValue(key, out long index) || _results[index] is not { } result)
         {
@@ -70,7 +70,7 @@ internal sealed class IdempotencyTable(LeaseTable leases) : Table
         return null;
     }
 
-    internal void Add(RememberedResult result)
+    internal void Add(IdempotencyRecord result)
     {
         _byKey.Add(result.Key, result.Index);
         _results = _results.Add(result.Index, result);
@@ -101,7 +101,7 @@ internal sealed class IdempotencyTable(LeaseTable leases) : Table
 
     internal override bool TryRestore(ReadOnlySpan<byte> record)
     {
-        if (RememberedResult.Read(record) is not { } result || _byKey.ContainsKey(result.Key) || _results.ContainsKey(result.Index))
+        if (IdempotencyRecord.Read(record) is not { } result || _byKey.ContainsKey(result.Key) || _results.ContainsKey(result.Index))
         {
             return false;
         }
@@ -114,7 +114,7 @@ internal sealed class IdempotencyTable(LeaseTable leases) : Table
     /// account is also guaranteed a small share. These shares can grow the table to twice its <paramref name="capacity"/>.</summary>
     private static long ShareOf(long capacity, long used) => Math.Max(capacity - used, capacity / AuthView.MaxRecords);
 
-    private void Remove(RememberedResult result)
+    private void Remove(IdempotencyRecord result)
     {
         // The session may have ended, and another account may have reused its lease id.
         if (SessionKey.Parse(result.Key.Text) is { } key && leases.Find(key.Session) is { } session
@@ -128,7 +128,7 @@ internal sealed class IdempotencyTable(LeaseTable leases) : Table
         Count(result, -1);
     }
 
-    private void Count(RememberedResult result, int sign)
+    private void Count(IdempotencyRecord result, int sign)
     {
         UInt128 hash = Hash128.Of(result.Record);
         _sum = unchecked(sign > 0 ? _sum + hash : _sum - hash);
@@ -182,11 +182,11 @@ internal readonly record struct IdempotencyKey(long Account, string Text) : ICom
 ///     the result, see <see cref="KvResult"/>
 /// </code>
 /// </remarks>
-internal sealed class RememberedResult
+internal sealed class IdempotencyRecord
 {
     private const int HeaderBytes = 33;
 
-    internal RememberedResult(IdempotencyKey key, UInt128 digest, long index, long timeMs, in KvResult result)
+    internal IdempotencyRecord(IdempotencyKey key, UInt128 digest, long index, long timeMs, in KvResult result)
     {
         string stored = key.ToString();
         Key = key;
@@ -199,7 +199,7 @@ internal sealed class RememberedResult
         result.Write(EncodedResult);
     }
 
-    private RememberedResult(IdempotencyKey key, byte[] record)
+    private IdempotencyRecord(IdempotencyKey key, byte[] record)
     {
         Key = key;
         Record = record;
@@ -229,7 +229,7 @@ internal sealed class RememberedResult
     }
 
     /// <summary>Reads a record; null if it is invalid.</summary>
-    internal static RememberedResult? Read(ReadOnlySpan<byte> record)
+    internal static IdempotencyRecord? Read(ReadOnlySpan<byte> record)
     {
         if (record.Length < HeaderBytes || record.Length - HeaderBytes < record[32]
             || IdempotencyKey.Parse(Encoding.Latin1.GetString(record.Slice(HeaderBytes, record[32]))) is not { } key)
@@ -237,13 +237,13 @@ internal sealed class RememberedResult
             return null;
         }
 
-        RememberedResult result = new(key, record.ToArray());
+        IdempotencyRecord result = new(key, record.ToArray());
         return result is { Index: > 0, TimeMs: >= 0 } && KvResult.TryRead(result.EncodedResult, out _) ? result : null;
     }
 }
 
 /// <summary>The remembered results as of one applied index.</summary>
-internal sealed class IdempotencyView(ImmutableSortedDictionary<long, RememberedResult> results, UInt128 sum) : TableView
+internal sealed class IdempotencyView(ImmutableSortedDictionary<long, IdempotencyRecord> results, UInt128 sum) : TableView
 {
     internal override uint Id => 4;
 

@@ -8,7 +8,7 @@ namespace RaftStore.Kv.Tables;
 /// <para>An extension does not rebuild the expiry queue, so a lease's queued time may be earlier than its real expiry, but never later. If the first lease's
 /// queued time is too early, the lease is requeued. Otherwise it is the next lease to expire. All nodes therefore expire the same leases in the same order,
 /// although their queues may differ.</para></remarks>
-internal sealed class LeaseTable : Table
+internal sealed class LeaseTable : StateTable
 {
     private readonly SortedSet<(long QueuedExpiryMs, long Id)> _order = [];
     private ImmutableSortedDictionary<long, KvLease> _leases = ImmutableSortedDictionary<long, KvLease>.Empty;

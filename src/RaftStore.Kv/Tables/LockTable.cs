@@ -3,7 +3,7 @@ using System.Collections.Immutable;
 namespace RaftStore.Kv.Tables;
 
 /// <summary>All locks that are held. Each lock is a queue of claims: the holder, then the waiters. A claim ends with its lease.</summary>
-internal sealed class LockTable : Table
+internal sealed class LockTable : StateTable
 {
     private readonly SortedDictionary<string, long> _leaseByOwner = new(StringComparer.Ordinal);
     private ImmutableSortedDictionary<string, LockQueue> _locks = LocksView.None;

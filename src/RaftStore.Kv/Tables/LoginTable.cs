@@ -15,7 +15,7 @@ public readonly record struct Login(UInt128 Hash, long Account, long SecretRevis
 }
 
 /// <summary>All logins that have not ended.</summary>
-internal sealed class LoginTable : Table
+internal sealed class LoginTable : StateTable
 {
     /// <summary>Maximum number of logins of one user. At the limit, a new login evicts the login that expires soonest.</summary>
     internal const int MaxCount = 1000;

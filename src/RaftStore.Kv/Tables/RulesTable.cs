@@ -1,7 +1,7 @@
 namespace RaftStore.Kv.Tables;
 
 /// <summary>Holds the <see cref="RulesVersion"/> in force.</summary>
-internal sealed class RulesTable : Table
+internal sealed class RulesTable : StateTable
 {
     private RulesView _view = new(RulesVersion.V1);
 

@@ -1,7 +1,7 @@
 namespace RaftStore.Kv.Tables;
 
 /// <summary>The cluster's settings.</summary>
-internal sealed class SettingsTable : Table
+internal sealed class SettingsTable : StateTable
 {
     private SettingsView _view = new(KvLimits.Default);
 

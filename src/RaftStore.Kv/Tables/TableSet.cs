@@ -3,13 +3,13 @@ namespace RaftStore.Kv.Tables;
 /// <summary>All tables: the data that the state holds in addition to keys. Apply thread only.</summary>
 internal sealed class TableSet
 {
-    private readonly Table[] _tables;
+    private readonly StateTable[] _tables;
 
     private TableViews _views;
 
     /// <summary>Creates all tables, empty.</summary>
     /// <param name="others">Additional tables, for tests.</param>
-    internal TableSet(params Table[] others)
+    internal TableSet(params StateTable[] others)
     {
         LeaseTable leases = new();
         _tables =
@@ -33,7 +33,7 @@ internal sealed class TableSet
         get
         {
             long bytes = 0;
-            foreach (Table table in _tables)
+            foreach (StateTable table in _tables)
             {
                 bytes += table.StoredBytes;
             }
@@ -44,9 +44,9 @@ internal sealed class TableSet
 
     /// <summary>The table of that type.</summary>
     internal TTable Get<TTable>()
-        where TTable : Table
+        where TTable : StateTable
     {
-        foreach (Table table in _tables)
+        foreach (StateTable table in _tables)
         {
             if (table is TTable found)
             {
@@ -58,7 +58,7 @@ internal sealed class TableSet
     }
 
     /// <summary>The table with that id, or null.</summary>
-    internal Table? Find(uint id) => Array.Find(_tables, table => table.Freeze().Id == id);
+    internal StateTable? Find(uint id) => Array.Find(_tables, table => table.Freeze().Id == id);
 
     /// <summary>Immutable views of all tables. The same object is returned until a table changes.</summary>
     internal TableViews Freeze()

@@ -20,12 +20,13 @@ internal static class AdminCodec
         };
         return request.Action switch
         {
-            ChangeMembership { Change: AddLearner add } => record with { Add = ToRecord(add) },
-            ChangeMembership { Change: PromoteLearner promote } => record with { Promote = promote.Id.Value },
-            ChangeMembership { Change: RemoveMember remove } => record with { Remove = new RemoveRecord { Id = remove.Id.Value, Force = remove.Force } },
-            ChangeMembership { Change: UpdateMember update } => record with { Update = ToRecord(update) },
-            TransferLeadership transfer => record with { TransferTo = transfer.Target.Value },
-            RepairState repair => record with { Repair = new RepairRecord { Id = repair.Member.Value, Trusts = repair.Trusts } },
+            MembershipAction { Change: LearnerAddition add } => record with { Add = ToRecord(add) },
+            MembershipAction { Change: LearnerPromotion promote } => record with { Promote = promote.Id.Value },
+            MembershipAction { Change: MemberRemoval remove } =>
+                record with { Remove = new MemberRemovalRecord { Id = remove.Id.Value, Force = remove.Force } },
+            MembershipAction { Change: MemberUpdate update } => record with { Update = ToRecord(update) },
+            TransferAction transfer => record with { TransferTo = transfer.Target.Value },
+            RepairAction repair => record with { Repair = new MemberRepairRecord { Id = repair.Member.Value, Trusts = repair.Trusts } },
             _ => throw new NotSupportedException($"Unknown action {request.Action}."),
         };
     }
@@ -86,7 +87,7 @@ internal static class AdminCodec
         LengthBytes = repair.LengthBytes,
     };
 
-    private static AddLearnerRecord ToRecord(AddLearner add) => new()
+    private static LearnerAdditionRecord ToRecord(LearnerAddition add) => new()
     {
         Name = add.Name,
         PeerAddress = add.PeerAddress,
@@ -96,7 +97,7 @@ internal static class AdminCodec
         Instance = add.Instance,
     };
 
-    private static UpdateRecord ToRecord(UpdateMember update) => new()
+    private static MemberUpdateRecord ToRecord(MemberUpdate update) => new()
     {
         Id = update.Id.Value,
         PeerAddress = update.PeerAddress,
@@ -107,30 +108,30 @@ internal static class AdminCodec
 
     private static AdminAction? ActionOf(AdminRequestRecord record) => record switch
     {
-        { Add: { } add } when IsValid(add) => new ChangeMembership(new AddLearner(
+        { Add: { } add } when IsValid(add) => new MembershipAction(new LearnerAddition(
             add.Name,
             add.PeerAddress,
             add.ClientAddress,
             add.AutoPromote,
             new NodeId(add.Replaces),
             add.Instance)),
-        { Promote: { } learner } => new ChangeMembership(new PromoteLearner(new NodeId(learner))),
-        { Remove: { } remove } => new ChangeMembership(new RemoveMember(new NodeId(remove.Id), remove.Force)),
-        { Update: { } update } when IsValid(update) => new ChangeMembership(new UpdateMember(
+        { Promote: { } learner } => new MembershipAction(new LearnerPromotion(new NodeId(learner))),
+        { Remove: { } remove } => new MembershipAction(new MemberRemoval(new NodeId(remove.Id), remove.Force)),
+        { Update: { } update } when IsValid(update) => new MembershipAction(new MemberUpdate(
             new NodeId(update.Id),
             update.PeerAddress,
             update.ClientAddress,
             update.Instance)
         { Name = update.Name }),
-        { Repair: { } repair } => new RepairState(new NodeId(repair.Id), repair.Trusts),
-        { TransferTo: { } target } => new TransferLeadership(new NodeId(target)),
+        { Repair: { } repair } => new RepairAction(new NodeId(repair.Id), repair.Trusts),
+        { TransferTo: { } target } => new TransferAction(new NodeId(target)),
         _ => null,
     };
 
-    private static bool IsValid(AddLearnerRecord add) => add.Name.Length is > 0 and <= MaxNameLength
+    private static bool IsValid(LearnerAdditionRecord add) => add.Name.Length is > 0 and <= MaxNameLength
         && add.PeerAddress.Length is > 0 and <= ConfigurationCodec.MaxTextLength && add.ClientAddress.Length <= ConfigurationCodec.MaxTextLength;
 
-    private static bool IsValid(UpdateRecord update)
+    private static bool IsValid(MemberUpdateRecord update)
         => update is
         {
             PeerAddress: null or { Length: <= ConfigurationCodec.MaxTextLength },

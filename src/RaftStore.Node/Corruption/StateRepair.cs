@@ -103,11 +103,11 @@ internal sealed class StateRepair : LoopComponent
     public override void Register(InputRouter inputs)
     {
         inputs.Add<InstallSnapshot>(Handle);
-        inputs.Add<ReceiveProgress>(Handle);
-        inputs.Add<SnapshotReceived>(Handle);
-        inputs.Add<SnapshotLoaded>(Handle);
-        inputs.Add<QuarantineMarked>(Handle);
-        inputs.Add<QuarantineUnmarked>(Handle);
+        inputs.Add<ReceiveProgressEvent>(Handle);
+        inputs.Add<SnapshotReceivedEvent>(Handle);
+        inputs.Add<SnapshotLoadedEvent>(Handle);
+        inputs.Add<QuarantineMarkedEvent>(Handle);
+        inputs.Add<QuarantineUnmarkedEvent>(Handle);
     }
 
     /// <summary>Writes the quarantine mark and requests the leader's snapshot, and retries both if necessary.</summary>
@@ -193,11 +193,11 @@ internal sealed class StateRepair : LoopComponent
             return false;
         }
 
-        _worker.Enqueue(new ReceiveJob(chunk, Replaces: true));
+        _worker.Enqueue(new StoreChunkJob(chunk, Replaces: true));
         return true;
     }
 
-    private void Handle(ReceiveProgress progress)
+    private void Handle(ReceiveProgressEvent progress)
     {
         if (IsFetching && _status.Index == progress.LastIncluded.Index)
         {
@@ -206,7 +206,7 @@ internal sealed class StateRepair : LoopComponent
     }
 
     /// <summary>Handles a complete, checked and durable snapshot. All committed entries are applied by now, unless applying is paused.</summary>
-    private void Handle(SnapshotReceived received)
+    private void Handle(SnapshotReceivedEvent received)
     {
         long index = received.Metadata.LastIncluded.Index;
         if (!IsFetching || index < _minIndex)
@@ -220,7 +220,7 @@ internal sealed class StateRepair : LoopComponent
         _status = new RepairStatus(RepairStage.Loading, index, received.Metadata.LengthBytes, received.Metadata.LengthBytes);
     }
 
-    private void Handle(SnapshotLoaded _)
+    private void Handle(SnapshotLoadedEvent _)
     {
         if (_status.Stage != RepairStage.Loading)
         {
@@ -236,7 +236,7 @@ internal sealed class StateRepair : LoopComponent
     }
 
     /// <summary>Handles the result of writing the quarantine mark. The write fails if the disk is full.</summary>
-    private void Handle(QuarantineMarked marked)
+    private void Handle(QuarantineMarkedEvent marked)
     {
         _isMarking = false;
         _isMarked = marked.IsDurable;
@@ -244,7 +244,7 @@ internal sealed class StateRepair : LoopComponent
     }
 
     /// <summary>Handles the removal of the mark, which ends the quarantine.</summary>
-    private void Handle(QuarantineUnmarked _)
+    private void Handle(QuarantineUnmarkedEvent _)
     {
         _isMarked = false;
         _isRequested = false;

@@ -16,7 +16,7 @@ internal sealed class RulesUpgrader(LoopContext context, PeerRpc rpc, JobPropose
     private bool _isPolling;
     private long _nextRoundMs = long.MinValue;
 
-    public override void Register(InputRouter inputs) => inputs.Add<PollRulesInput>(Handle);
+    public override void Register(InputRouter inputs) => inputs.Add<RulesVersionsInput>(Handle);
 
     public override void Submit()
     {
@@ -33,7 +33,7 @@ internal sealed class RulesUpgrader(LoopContext context, PeerRpc rpc, JobPropose
         }
     }
 
-    private void Handle(PollRulesInput input) => Poll(supported => context.Respond(input.Completion, supported));
+    private void Handle(RulesVersionsInput input) => Poll(supported => context.Respond(input.Completion, supported));
 
     /// <summary>Calls <paramref name="done"/> once, with each member's newest supported version. Members have one election timeout to respond.</summary>
     private void Poll(Action<IReadOnlyDictionary<NodeId, RulesVersion>> done)

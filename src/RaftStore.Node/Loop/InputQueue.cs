@@ -44,13 +44,13 @@ internal sealed class InputQueue(NodeOptions options)
         }
     }
 
-    public InputLoad Load
+    public InputQueueStats Load
     {
         get
         {
             lock (_gate)
             {
-                return new InputLoad(_waiters, _heldBytes, _frameBytes, _controlRequests);
+                return new InputQueueStats(_waiters, _heldBytes, _frameBytes, _controlRequests);
             }
         }
     }
@@ -97,7 +97,7 @@ internal sealed class InputQueue(NodeOptions options)
             }
 
             _frameBytes += frameBytes;
-            Add(new ForwardInput(request, Admit(request.Commands.Count, request.CommandBytes)));
+            Add(new ForwardedWritesInput(request, Admit(request.Commands.Count, request.CommandBytes)));
             return true;
         }
     }
@@ -129,16 +129,16 @@ internal sealed class InputQueue(NodeOptions options)
     }
 
     /// <summary>Adds a control request, unless too many are queued or the node has stopped.</summary>
-    public bool TryAdd(DescribeClusterInput input) => TryAddControlRequest(input);
+    public bool TryAdd(ClusterStatusInput input) => TryAddControlRequest(input);
 
-    /// <inheritdoc cref="TryAdd(DescribeClusterInput)"/>
+    /// <inheritdoc cref="TryAdd(ClusterStatusInput)"/>
     public bool TryAdd(AdminInput input) => TryAddControlRequest(input);
 
-    /// <inheritdoc cref="TryAdd(DescribeClusterInput)"/>
-    public bool TryAdd(CaptureInput capture) => TryAddControlRequest(capture);
+    /// <inheritdoc cref="TryAdd(ClusterStatusInput)"/>
+    public bool TryAdd(StateCaptureInput capture) => TryAddControlRequest(capture);
 
-    /// <inheritdoc cref="TryAdd(DescribeClusterInput)"/>
-    public bool TryAdd(PollRulesInput input) => TryAddControlRequest(input);
+    /// <inheritdoc cref="TryAdd(ClusterStatusInput)"/>
+    public bool TryAdd(RulesVersionsInput input) => TryAddControlRequest(input);
 
     /// <summary>Returns all inputs that arrived since the last call. The result is valid until the next call. Event loop only.</summary>
     public ReadOnlySpan<object> TakeAll()
@@ -259,4 +259,4 @@ internal sealed class InputQueue(NodeOptions options)
 /// <param name="HeldBytes">Bytes of those callers' commands.</param>
 /// <param name="FrameBytes">Bytes of waiting frames.</param>
 /// <param name="ControlRequests">Queued status, admin and capture requests.</param>
-internal readonly record struct InputLoad(int Waiters, long HeldBytes, long FrameBytes, int ControlRequests);
+internal readonly record struct InputQueueStats(int Waiters, long HeldBytes, long FrameBytes, int ControlRequests);

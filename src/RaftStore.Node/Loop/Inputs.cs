@@ -3,25 +3,25 @@ using RaftStore.Node.Messages;
 namespace RaftStore.Node.Loop;
 
 /// <summary>Writes forwarded by another member. The refusal reason is set if they exceed a limit.</summary>
-internal sealed record ForwardInput(ForwardRequest Request, RefusalReason Refusal);
+internal sealed record ForwardedWritesInput(ForwardRequest Request, RefusalReason Refusal);
 
 /// <summary>The log writer has finished a request.</summary>
-internal sealed record LogFinished(LogCompletion Completion);
+internal sealed record LogCompletionInput(LogCompletion Completion);
 
 /// <summary>A connection to a peer was opened or lost.</summary>
-internal sealed record PeerChange(NodeId Peer, PeerChannel Channel, bool IsConnected);
+internal sealed record PeerConnectionChange(NodeId Peer, PeerChannel Channel, bool IsConnected);
 
 /// <summary>Reports whether the process is low on memory.</summary>
 internal sealed record MemoryReport(bool IsLow);
 
 /// <summary>A local request for the current state, for a backup.</summary>
-internal sealed record CaptureInput(TaskCompletionSource<CapturedState?> Completion);
+internal sealed record StateCaptureInput(TaskCompletionSource<CapturedState?> Completion);
 
 /// <summary>A local request for the status of all members.</summary>
-internal sealed record DescribeClusterInput(TaskCompletionSource<ClusterView> Completion, long DeadlineMs);
+internal sealed record ClusterStatusInput(TaskCompletionSource<ClusterView> Completion, long DeadlineMs);
 
 /// <summary>A local request for the newest rules version of each member that responds.</summary>
-internal sealed record PollRulesInput(TaskCompletionSource<IReadOnlyDictionary<NodeId, RulesVersion>?> Completion);
+internal sealed record RulesVersionsInput(TaskCompletionSource<IReadOnlyDictionary<NodeId, RulesVersion>?> Completion);
 
 /// <summary>A local request for a membership change, a leadership transfer or a repair.</summary>
 internal sealed record AdminInput(AdminAction Action, TaskCompletionSource<AdminOutcome> Completion, long DeadlineMs);

@@ -33,7 +33,7 @@ internal sealed class LoopContext
     public DivergenceReport? Divergence { get; set; }
 
     /// <summary>The snapshot that is being loaded; null if no load is in progress.</summary>
-    public SnapshotLoad? Loading { get; set; }
+    public SnapshotLoadStatus? Loading { get; set; }
 
     /// <summary>Why reads of this node's state are refused; <see cref="RefusalReason.None"/> if reads are allowed.</summary>
     public RefusalReason StateRefusal => Loading is not null ? RefusalReason.Loading : Divergence is not null ? RefusalReason.Diverged : RefusalReason.None;

@@ -13,7 +13,7 @@ internal sealed class PeerRpc(LoopContext context, Func<long> microseconds) : Lo
     /// <summary>How many responses are cached for duplicate requests. Only admin requests need this, and they are rare.</summary>
     private const int MaxResponses = 64;
 
-    private readonly List<Call> _pending = [];
+    private readonly List<PendingCall> _pending = [];
     private readonly List<PeerRpcRequest> _accepted = [];
     private readonly Queue<PeerRpcResponse> _responses = new(MaxResponses);
 
@@ -29,7 +29,7 @@ internal sealed class PeerRpc(LoopContext context, Func<long> microseconds) : Lo
             return false;
         }
 
-        _pending.Add(new Call(request, microseconds(), deadlineMs, typeof(TResponse), response => callback((TResponse?)response)));
+        _pending.Add(new PendingCall(request, microseconds(), deadlineMs, typeof(TResponse), response => callback((TResponse?)response)));
         return true;
     }
 
@@ -110,7 +110,7 @@ internal sealed class PeerRpc(LoopContext context, Func<long> microseconds) : Lo
 
     private void Complete(int index, PeerRpcResponse? response)
     {
-        Call call = _pending[index];
+        PendingCall call = _pending[index];
         _pending.RemoveAt(index);
 
         // Measure the round trip only for status requests, because other responses may be delayed.
@@ -122,5 +122,5 @@ internal sealed class PeerRpc(LoopContext context, Func<long> microseconds) : Lo
         call.Callback(response);
     }
 
-    private readonly record struct Call(PeerRpcRequest Request, long SentUs, long DeadlineMs, Type ResponseType, Action<PeerRpcResponse?> Callback);
+    private readonly record struct PendingCall(PeerRpcRequest Request, long SentUs, long DeadlineMs, Type ResponseType, Action<PeerRpcResponse?> Callback);
 }

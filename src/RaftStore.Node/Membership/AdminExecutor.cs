@@ -17,7 +17,7 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
     public override void Register(InputRouter inputs) => inputs.Add<AdminRequest>(Handle);
 
     /// <summary>True if this node is responsible for the action now.</summary>
-    public bool IsForThisNode(AdminAction action) => action is RepairState repairing ? repairing.Member == context.Self : context.IsLeader;
+    public bool IsForThisNode(AdminAction action) => action is RepairAction repairing ? repairing.Member == context.Self : context.IsLeader;
 
     /// <summary>Executes an action as soon as possible. <paramref name="callback"/> receives the outcome, or null if nothing was done because this node no
     /// longer leads.</summary>
@@ -82,14 +82,14 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
             return;
         }
 
-        if (request.Action is ChangeMembership && request.Term <= _termAtStart)
+        if (request.Action is MembershipAction && request.Term <= _termAtStart)
         {
             // Before it restarted, this node may have been the leader of that term and started the change.
             Respond(request, new AdminOutcome(AdminResult.Unknown, NodeId.None));
             return;
         }
 
-        bool isOurs = IsForThisNode(request.Action) && (request.Action is RepairState || request.Term == context.Core.Term);
+        bool isOurs = IsForThisNode(request.Action) && (request.Action is RepairAction || request.Term == context.Core.Term);
         if (!isOurs || !context.Core.Knows(request.From) || _tasks.Count >= MaxTasks)
         {
             Respond(request, outcome: null);
@@ -115,16 +115,16 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
     {
         switch (task.Action)
         {
-            case RepairState repairing:
+            case RepairAction repairing:
                 HandleStart(task, repair.Begin(repairing.Trusts));
                 break;
             case var _ when !context.IsLeader || context.Core.Term != task.Term:
                 End(task, outcome: null);
                 break;
-            case ChangeMembership change:
+            case MembershipAction change:
                 HandleStart(task, context.Core.ChangeMembership(change.Change));
                 break;
-            case TransferLeadership transfer:
+            case TransferAction transfer:
                 HandleStart(task, context.Core.TransferLeadership(transfer.Target));
                 break;
             default:
@@ -190,12 +190,12 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
     private AdminOutcome? FindEarlierSuccess(AdminAction action)
     {
         Configuration members = context.Core.Configuration;
-        NodeId done = action is not ChangeMembership { Change: var change } ? NodeId.None : change switch
+        NodeId done = action is not MembershipAction { Change: var change } ? NodeId.None : change switch
         {
-            AddLearner add => members.Members.LastOrDefault(member => member.Id != add.Replaces && member.Name == add.Name
+            LearnerAddition add => members.Members.LastOrDefault(member => member.Id != add.Replaces && member.Name == add.Name
                 && member.PeerAddress == add.PeerAddress && member.Instance == add.Instance)?.Id ?? NodeId.None,
-            PromoteLearner promote when members.IsVoter(promote.Id) => promote.Id,
-            RemoveMember remove when members.WasRemoved(remove.Id) => remove.Id,
+            LearnerPromotion promote when members.IsVoter(promote.Id) => promote.Id,
+            MemberRemoval remove when members.WasRemoved(remove.Id) => remove.Id,
             _ => NodeId.None,
         };
         return done.IsNone ? null : new AdminOutcome(AdminResult.Done, done);
@@ -262,7 +262,7 @@ internal sealed class AdminTask(AdminAction action, bool isRepeated, long deadli
     public long NotBeforeMs { get; set; }
 
     /// <summary>The affected member.</summary>
-    public NodeId Member { get; set; } = action is RepairState repair ? repair.Member : NodeId.None;
+    public NodeId Member { get; set; } = action is RepairAction repair ? repair.Member : NodeId.None;
 
     /// <summary>The term in which this node must lead to execute the action.</summary>
     public required long Term { get; init; }

@@ -46,7 +46,7 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
             {
                 End(pending, NotStarted(pending));
             }
-            else if (leaderless.HasExpired && !pending.IsRepeated && pending.Action is not RepairState)
+            else if (leaderless.HasExpired && !pending.IsRepeated && pending.Action is not RepairAction)
             {
                 // Repairs are exempt: the quarantined member decides whether its repair can proceed.
                 End(pending, new AdminOutcome(AdminResult.NoLeader, pending.Member));
@@ -71,7 +71,7 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
     {
         for (int i = _requests.Count - 1; i >= 0; i--)
         {
-            if (_requests[i] is { Sent: { } sent, Action: ChangeMembership } pending && sent.Term != context.Core.Term)
+            if (_requests[i] is { Sent: { } sent, Action: MembershipAction } pending && sent.Term != context.Core.Term)
             {
                 rpc.Cancel(sent);
                 Retry(pending);
@@ -99,7 +99,7 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
             pending.IsInProgress = true;
             executor.Begin(pending.Action, pending.IsRepeated, pending.DeadlineMs, outcome => HandleOutcome(pending, outcome));
         }
-        else if (pending.Action is RepairState repair)
+        else if (pending.Action is RepairAction repair)
         {
             // The member gets a shorter timeout, so that its progress report arrives before this node's deadline.
             Send(pending, repair.Member, (pending.DeadlineMs - context.NowMs) * 3 / 4);
@@ -135,7 +135,7 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
 
         // Only membership changes are retried. A leadership transfer ends with the old leader's term, whether or not it succeeded.
         pending.Member = known.Member;
-        if (known.Result == AdminResult.Unknown && pending.Action is ChangeMembership && pending.DeadlineMs > context.NowMs)
+        if (known.Result == AdminResult.Unknown && pending.Action is MembershipAction && pending.DeadlineMs > context.NowMs)
         {
             Retry(pending);
         }
@@ -171,7 +171,7 @@ internal sealed class PendingAdminRequest(AdminInput input)
     public TaskCompletionSource<AdminOutcome> Completion { get; } = input.Completion;
 
     /// <summary>The affected member, if known.</summary>
-    public NodeId Member { get; set; } = input.Action is RepairState repair ? repair.Member : NodeId.None;
+    public NodeId Member { get; set; } = input.Action is RepairAction repair ? repair.Member : NodeId.None;
 
     /// <summary>True while a node is executing the request.</summary>
     public bool IsInProgress { get; set; }

@@ -12,12 +12,12 @@ internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc) : L
 
     public override void Register(InputRouter inputs)
     {
-        inputs.Add<DescribeClusterInput>(Handle);
+        inputs.Add<ClusterStatusInput>(Handle);
         inputs.Add<ClusterStatusRequest>(Handle);
         inputs.Add<ClusterStatusResponse>(rpc.Handle);
     }
 
-    private void Handle(DescribeClusterInput input)
+    private void Handle(ClusterStatusInput input)
     {
         if (!TryQueryLeader(input))
         {
@@ -25,7 +25,7 @@ internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc) : L
         }
     }
 
-    private bool TryQueryLeader(DescribeClusterInput input)
+    private bool TryQueryLeader(ClusterStatusInput input)
     {
         RaftNode core = context.Core;
         if (context.IsLeader || core.Leader.IsNone)

@@ -3,12 +3,12 @@ namespace RaftStore.Node.Messages;
 /// <summary>A membership change, a leadership transfer or a repair.</summary>
 internal abstract record AdminAction;
 
-internal sealed record ChangeMembership(MembershipChange Change) : AdminAction;
+internal sealed record MembershipAction(MembershipChange Change) : AdminAction;
 
-internal sealed record TransferLeadership(NodeId Target) : AdminAction;
+internal sealed record TransferAction(NodeId Target) : AdminAction;
 
 /// <summary>Repairs the state of a quarantined member. The member itself executes the repair, not the leader.</summary>
-internal sealed record RepairState(NodeId Member, bool Trusts) : AdminAction;
+internal sealed record RepairAction(NodeId Member, bool Trusts) : AdminAction;
 
 /// <summary>Asks the leader of the given term to execute an action. A repair request goes to the quarantined member instead.</summary>
 /// <param name="TimeoutMs">How long the sender waits for the response, in milliseconds.</param>

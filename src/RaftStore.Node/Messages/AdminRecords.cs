@@ -17,7 +17,7 @@ public sealed record AdminRequestRecord
 
     /// <summary>Add a learner.</summary>
     [ProtoMember(3)]
-    public AddLearnerRecord? Add { get; init; }
+    public LearnerAdditionRecord? Add { get; init; }
 
     /// <summary>Promote the learner with this id.</summary>
     [ProtoMember(4)]
@@ -25,11 +25,11 @@ public sealed record AdminRequestRecord
 
     /// <summary>Remove a member.</summary>
     [ProtoMember(5)]
-    public RemoveRecord? Remove { get; init; }
+    public MemberRemovalRecord? Remove { get; init; }
 
     /// <summary>Change a member's description.</summary>
     [ProtoMember(6)]
-    public UpdateRecord? Update { get; init; }
+    public MemberUpdateRecord? Update { get; init; }
 
     /// <summary>Transfer leadership to this member; 0 picks the best candidate.</summary>
     [ProtoMember(7)]
@@ -41,12 +41,12 @@ public sealed record AdminRequestRecord
 
     /// <summary>Repair a member's state.</summary>
     [ProtoMember(9)]
-    public RepairRecord? Repair { get; init; }
+    public MemberRepairRecord? Repair { get; init; }
 }
 
 /// <summary>The learner to add, with the fields of a <see cref="MemberRecord"/>.</summary>
 [ProtoContract]
-public sealed record AddLearnerRecord
+public sealed record LearnerAdditionRecord
 {
     /// <inheritdoc cref="MemberRecord.Name"/>
     [ProtoMember(1), DefaultValue("")]
@@ -75,7 +75,7 @@ public sealed record AddLearnerRecord
 
 /// <summary>The member to remove.</summary>
 [ProtoContract]
-public sealed record RemoveRecord
+public sealed record MemberRemovalRecord
 {
     /// <summary>The member's node id.</summary>
     [ProtoMember(1)]
@@ -88,7 +88,7 @@ public sealed record RemoveRecord
 
 /// <summary>The changes to a member. A field that is null stays unchanged.</summary>
 [ProtoContract]
-public sealed record UpdateRecord
+public sealed record MemberUpdateRecord
 {
     /// <summary>The member's node id.</summary>
     [ProtoMember(1)]
@@ -113,7 +113,7 @@ public sealed record UpdateRecord
 
 /// <summary>The member to repair.</summary>
 [ProtoContract]
-public sealed record RepairRecord
+public sealed record MemberRepairRecord
 {
     /// <summary>The member's node id.</summary>
     [ProtoMember(1)]

@@ -7,7 +7,7 @@ namespace RaftStore.Node.Recovery;
 /// <param name="Start">What a <see cref="Runtime.Replica"/> needs to start.</param>
 /// <param name="Log">The open log. The code that runs the log writer must dispose of the log.</param>
 /// <param name="Found">What the log contained.</param>
-public sealed record RecoveredNode(NodeStart Start, WriteAheadLog Log, RecoveredLog Found);
+public sealed record RecoveredNode(NodeInitialState Start, WriteAheadLog Log, RecoveredLog Found);
 
 /// <summary>Reads a data directory when a node starts: loads the newest snapshot, then replays the committed entries that follow it. Production and simulation
 /// use the same code.</summary>
@@ -61,8 +61,9 @@ public static class NodeRecovery
             NowMs = nowMs,
         };
         return new RecoveredNode(
-            new NodeStart(initial, replay.Store, new LogWriter(log, microseconds), snapshots, directory.Quarantine, identity.InitialMembers, microseconds), log,
-            found);
+            new NodeInitialState(initial, replay.Store, new LogWriter(log, microseconds), snapshots, directory.Quarantine,
+                identity.InitialMembers, microseconds),
+            log, found);
     }
 
     /// <summary>The checkpoint that a replay must match. A quarantined node has no checkpoint, because its recorded hash is known to be wrong.</summary>

@@ -110,7 +110,7 @@ public sealed record QuorumLossRecovery
     /// <summary>Creates a one-member cluster in the same directory, and archives the old data. A crash leaves either the old data or the new cluster.</summary>
     /// <param name="directory">The directory, still locked.</param>
     /// <exception cref="StorageIoException">The disk is full or failed. Either nothing has changed, or the next start completes the replacement.</exception>
-    public void Replace(IFileSystem files, DataDirectory directory, NewCluster plan)
+    public void Replace(IFileSystem files, DataDirectory directory, RestoredCluster plan)
     {
         directory.DiscardReplacement();
         plan.Write(files, directory.ReplacementPath, Store, Last.Term);

@@ -51,7 +51,7 @@ internal sealed class EventLoop
     /// <summary>How many reads and writes have completed.</summary>
     public long ResponseCount => _context.Completions.ResultCount;
 
-    public LoopLoad Load => _components.Load;
+    public EventLoopStats Load => _components.Load;
 
     /// <inheritdoc cref="LoopComponents.CreateProposer"/>
     public JobProposer CreateProposer() => _components.CreateProposer();

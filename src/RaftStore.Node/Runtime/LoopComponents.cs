@@ -23,7 +23,7 @@ internal sealed class LoopComponents
 
     public LoopComponents(
         LoopContext context,
-        NodeStart start,
+        NodeInitialState start,
         (SnapshotWorker Snapshots, LogFetchWorker LogFetch) workers,
         SnapshotFile? latest,
         WaiterPool<WriteWaiter> writePool)
@@ -49,7 +49,7 @@ internal sealed class LoopComponents
         // An iteration calls each method on the components in this order.
         InOrder =
         [
-            new CoreInputs(context, _log, _held),
+            new CoreInputHandler(context, _log, _held),
             leaderless,
             dispatcher,
             snapshots,
@@ -85,7 +85,7 @@ internal sealed class LoopComponents
 
     public StatusPublisher StatusPublisher { get; }
 
-    public LoopLoad Load => new(
+    public EventLoopStats Load => new(
         _log.PendingBytes, _held.Count, _writes.Count, _reads.Count, _reads.ConfirmedGroups, _rpc.Count, _writes.RememberedSenders);
 
     /// <summary>Creates the proposer for one background job.</summary>
@@ -100,4 +100,5 @@ internal sealed class LoopComponents
 /// <param name="ConfirmedGroups">Groups of reads waiting for their index.</param>
 /// <param name="PendingRpcs">Pending requests to other members.</param>
 /// <param name="ForwardSenders">Senders whose forwarded writes are remembered for deduplication.</param>
-internal readonly record struct LoopLoad(long LogBytes, int HeldMessages, int Writes, int Reads, int ConfirmedGroups, int PendingRpcs, int ForwardSenders);
+internal readonly record struct EventLoopStats(
+    long LogBytes, int HeldMessages, int Writes, int Reads, int ConfirmedGroups, int PendingRpcs, int ForwardSenders);

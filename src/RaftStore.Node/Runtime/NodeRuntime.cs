@@ -32,7 +32,7 @@ public sealed class NodeRuntime : IDisposable
     private readonly ManualResetEventSlim _workersStopped = new();
     private readonly ThreadRoles _roles = new(static () => NodeClock.SystemMs);
     private readonly InlinePolicy _policy = new();
-    private readonly RecentClients _clients;
+    private readonly ActiveClientCounter _clients;
     private readonly IProcessTuning? _tuning;
     private readonly Thread _firstThread;
     private readonly Thread _secondThread;
@@ -43,7 +43,7 @@ public sealed class NodeRuntime : IDisposable
     private volatile int _logStallMs;
     private volatile bool _isStopping;
     private volatile bool _isLoopOver;
-    private IdleCores? _cores;
+    private IdleCoreSampler? _cores;
     private bool _isStarted;
 
     /// <summary>Creates the threads without starting them.</summary>
@@ -52,10 +52,10 @@ public sealed class NodeRuntime : IDisposable
     /// <param name="clients">Counts active client connections for <paramref name="tuning"/>; may be null.</param>
     /// <param name="tuning">Optimizations for the whole process; null for none.</param>
     public NodeRuntime(
-        Replica replica, LogWriter log, Action<Exception> onFatal, NodeClock? clock = null, RecentClients? clients = null, IProcessTuning? tuning = null)
+        Replica replica, LogWriter log, Action<Exception> onFatal, NodeClock? clock = null, ActiveClientCounter? clients = null, IProcessTuning? tuning = null)
     {
         _tuning = tuning;
-        _clients = clients ?? new RecentClients();
+        _clients = clients ?? new ActiveClientCounter();
         _clock = clock ?? new NodeClock();
         _replica = replica;
         _log = log;
@@ -90,7 +90,7 @@ public sealed class NodeRuntime : IDisposable
     public void Start()
     {
         _isStarted = true;
-        _cores = new IdleCores(_policy, CountRequests, _tuning);
+        _cores = new IdleCoreSampler(_policy, CountRequests, _tuning);
         _firstThread.Start();
         _secondThread.Start();
         _snapshotThread.Start();

@@ -24,7 +24,7 @@ public sealed class Replica
     private readonly EventLoop _loop;
 
     /// <summary>Creates a replica from recovered state. It does nothing until <see cref="RunOnce"/> is called.</summary>
-    public Replica(NodeOptions options, NodeStart start, IPeerTransport transport)
+    public Replica(NodeOptions options, NodeInitialState start, IPeerTransport transport)
     {
         _options = options;
         _tracing = options.Observer?.Tracing;
@@ -93,7 +93,7 @@ public sealed class Replica
     /// <param name="resumeOn">The thread on which the caller continues.</param>
     /// <param name="waitsForLeader">True to wait until the deadline even if the cluster has had no leader for a long time.</param>
     public ValueTask<WriteOutcome> WriteAsync(
-        ReadOnlyMemory<byte> command, long deadlineMs, ResumeOn resumeOn = ResumeOn.ThreadPool, bool waitsForLeader = false)
+        ReadOnlyMemory<byte> command, long deadlineMs, ContinuationThread resumeOn = ContinuationThread.ThreadPool, bool waitsForLeader = false)
     {
         ArgumentOutOfRangeException.ThrowIfZero(command.Length, nameof(command));
         ArgumentOutOfRangeException.ThrowIfGreaterThan(command.Length, ForwardCodec.MaxCommandBytes, nameof(command));
@@ -126,12 +126,12 @@ public sealed class Replica
     /// <summary>Completes once <see cref="View"/> includes every write acknowledged by any node before the call. Reading the view is then linearizable. All
     /// waiting reads share one ReadIndex.</summary>
     /// <returns><see cref="RefusalReason.None"/>, or why the read is refused.</returns>
-    public ValueTask<RefusalReason> ConfirmReadAsync(long deadlineMs, ResumeOn resumeOn = ResumeOn.ThreadPool, bool waitsForLeader = false)
+    public ValueTask<RefusalReason> ConfirmReadAsync(long deadlineMs, ContinuationThread resumeOn = ContinuationThread.ThreadPool, bool waitsForLeader = false)
         => EnqueueRead(revision: 0, deadlineMs, resumeOn, waitsForLeader);
 
     /// <summary>Completes once <see cref="View"/> has reached the given revision.</summary>
     /// <returns><see cref="RefusalReason.None"/>, or why the read is refused.</returns>
-    public ValueTask<RefusalReason> WaitForRevisionAsync(long revision, long deadlineMs, ResumeOn resumeOn = ResumeOn.ThreadPool)
+    public ValueTask<RefusalReason> WaitForRevisionAsync(long revision, long deadlineMs, ContinuationThread resumeOn = ContinuationThread.ThreadPool)
     {
         if (revision <= View?.Revision)
         {
@@ -144,7 +144,7 @@ public sealed class Replica
     /// <summary>Asks the leader for the status of all members. Without a leader, returns this node's own view.</summary>
     public ValueTask<ClusterView> DescribeClusterAsync(long deadlineMs)
     {
-        DescribeClusterInput input = new(new TaskCompletionSource<ClusterView>(TaskCreationOptions.RunContinuationsAsynchronously), deadlineMs);
+        ClusterStatusInput input = new(new TaskCompletionSource<ClusterView>(TaskCreationOptions.RunContinuationsAsynchronously), deadlineMs);
         return new ValueTask<ClusterView>(_inputs.TryAdd(input) ? input.Completion.Task : Task.FromResult(LastView()));
     }
 
@@ -152,7 +152,7 @@ public sealed class Replica
     /// <returns>The versions of the members that responded; null if the node is stopping, or if too many requests are queued.</returns>
     public ValueTask<IReadOnlyDictionary<NodeId, RulesVersion>?> PollRulesAsync()
     {
-        PollRulesInput input = new(new(TaskCreationOptions.RunContinuationsAsynchronously));
+        RulesVersionsInput input = new(new(TaskCreationOptions.RunContinuationsAsynchronously));
         return _inputs.TryAdd(input) ? new(input.Completion.Task) : default;
     }
 
@@ -160,19 +160,19 @@ public sealed class Replica
     /// <returns>Null if the node is stopping, is quarantined or has no state, or if too many requests are queued.</returns>
     public ValueTask<CapturedState?> CaptureAsync()
     {
-        CaptureInput capture = new(new TaskCompletionSource<CapturedState?>(TaskCreationOptions.RunContinuationsAsynchronously));
+        StateCaptureInput capture = new(new TaskCompletionSource<CapturedState?>(TaskCreationOptions.RunContinuationsAsynchronously));
         return _inputs.TryAdd(capture) ? new ValueTask<CapturedState?>(capture.Completion.Task) : ValueTask.FromResult<CapturedState?>(null);
     }
 
     /// <summary>Changes the cluster's members through the leader. Completes when the change is committed and the configuration is no longer joint. If another
     /// change is in progress, this change waits until <paramref name="deadlineMs"/>.</summary>
     public ValueTask<AdminOutcome> ChangeMembershipAsync(MembershipChange change, long deadlineMs)
-        => SubmitAdminAction(new ChangeMembership(change), deadlineMs);
+        => SubmitAdminAction(new MembershipAction(change), deadlineMs);
 
     /// <summary>Transfers leadership. Completes when another node leads, or when the transfer has failed.</summary>
     /// <param name="target">The new leader; <see cref="NodeId.None"/> picks the best candidate.</param>
     /// <param name="deadlineMs">The deadline in milliseconds, on the same clock as <see cref="RunOnce"/>.</param>
-    public ValueTask<AdminOutcome> TransferLeadershipAsync(NodeId target, long deadlineMs) => SubmitAdminAction(new TransferLeadership(target), deadlineMs);
+    public ValueTask<AdminOutcome> TransferLeadershipAsync(NodeId target, long deadlineMs) => SubmitAdminAction(new TransferAction(target), deadlineMs);
 
     /// <summary>Repairs the state of a quarantined member. Completes when the member serves requests again. If <paramref name="deadlineMs"/> passes first,
     /// returns the current progress. The repair then continues in the background; call this method again for an update.</summary>
@@ -180,7 +180,7 @@ public sealed class Replica
     /// <param name="trusts">True to keep the member's state instead of copying the leader's. The request is refused if a majority has a different
     /// state.</param>
     /// <param name="deadlineMs">The deadline in milliseconds, on the same clock as <see cref="RunOnce"/>.</param>
-    public ValueTask<AdminOutcome> RepairAsync(NodeId member, bool trusts, long deadlineMs) => SubmitAdminAction(new RepairState(member, trusts), deadlineMs);
+    public ValueTask<AdminOutcome> RepairAsync(NodeId member, bool trusts, long deadlineMs) => SubmitAdminAction(new RepairAction(member, trusts), deadlineMs);
 
     /// <summary>Decodes and validates a complete frame on the calling thread, and queues it. The node takes ownership of the frame's memory. Calls for one
     /// connection must not overlap.</summary>
@@ -208,13 +208,13 @@ public sealed class Replica
     public void ReportMemory(bool isLow) => _inputs.AddEvent(new MemoryReport(isLow));
 
     /// <summary>Reports that a connection to a peer was opened or reopened.</summary>
-    public void PeerConnected(NodeId peer, PeerChannel channel) => _inputs.AddEvent(new PeerChange(peer, channel, IsConnected: true));
+    public void PeerConnected(NodeId peer, PeerChannel channel) => _inputs.AddEvent(new PeerConnectionChange(peer, channel, IsConnected: true));
 
     /// <summary>Reports that a connection to a peer was lost, along with all frames queued on it.</summary>
-    public void PeerLost(NodeId peer, PeerChannel channel) => _inputs.AddEvent(new PeerChange(peer, channel, IsConnected: false));
+    public void PeerLost(NodeId peer, PeerChannel channel) => _inputs.AddEvent(new PeerConnectionChange(peer, channel, IsConnected: false));
 
     /// <summary>Reports that the log writer has finished a request.</summary>
-    public void LogCompleted(LogCompletion completion) => _inputs.AddEvent(new LogFinished(completion));
+    public void LogCompleted(LogCompletion completion) => _inputs.AddEvent(new LogCompletionInput(completion));
 
     /// <summary>Refuses new requests from now on. Pending requests still complete.</summary>
     public void BeginShutdown() => _inputs.Close();
@@ -251,10 +251,10 @@ public sealed class Replica
     internal NodeOptions Options => _options;
 
     /// <summary>The load of the input queue.</summary>
-    internal InputLoad InputLoad => _inputs.Load;
+    internal InputQueueStats InputQueueStats => _inputs.Load;
 
     /// <summary>The load of the event loop's own queues and tables. Event loop only.</summary>
-    internal LoopLoad LoopLoad => _loop.Load;
+    internal EventLoopStats EventLoopStats => _loop.Load;
 
     /// <summary>Creates a proposer for a background job that a test runs between iterations. Event loop only.</summary>
     internal JobProposer CreateProposer() => _loop.CreateProposer();
@@ -265,7 +265,7 @@ public sealed class Replica
     /// <summary>Fails all pending requests, because the node has stopped. The event loop calls this last.</summary>
     internal void AbandonWaiters() => _loop.Stop();
 
-    private ValueTask<RefusalReason> EnqueueRead(long revision, long deadlineMs, ResumeOn resumeOn, bool waitsForLeader = false)
+    private ValueTask<RefusalReason> EnqueueRead(long revision, long deadlineMs, ContinuationThread resumeOn, bool waitsForLeader = false)
     {
         ReadWaiter read = _readPool.Rent();
         read.Revision = revision;

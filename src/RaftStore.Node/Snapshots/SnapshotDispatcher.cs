@@ -14,9 +14,9 @@ internal sealed class SnapshotDispatcher(LoopContext context, LogState log, LogR
     {
         inputs.Add<StateRequest>(Handle);
         inputs.Add<InstallSnapshotResponse>(Handle);
-        inputs.Add<PeerChange>(Handle);
-        inputs.Add<ChunkReady>(Handle);
-        inputs.Add<SendEnded>(Handle);
+        inputs.Add<PeerConnectionChange>(Handle);
+        inputs.Add<ChunkReadyEvent>(Handle);
+        inputs.Add<SendEndedEvent>(Handle);
     }
 
     public override void Tick()
@@ -47,19 +47,19 @@ internal sealed class SnapshotDispatcher(LoopContext context, LogState log, LogR
     {
         if (retention.InTransfer.Count > 0 && response.Term == context.Core.Term)
         {
-            worker.Enqueue(new ChunkAcknowledged(response));
+            worker.Enqueue(new ChunkAckJob(response));
         }
     }
 
-    private void Handle(PeerChange change)
+    private void Handle(PeerConnectionChange change)
     {
         if (change is { Channel: PeerChannel.Snapshot, IsConnected: true } && retention.InTransfer.ContainsKey(change.Peer))
         {
-            worker.Enqueue(new ResendJob(change.Peer));
+            worker.Enqueue(new ResendChunksJob(change.Peer));
         }
     }
 
-    private void Handle(ChunkReady chunk)
+    private void Handle(ChunkReadyEvent chunk)
     {
         if (context.IsLeader && context.Core.Term == chunk.Term)
         {
@@ -68,7 +68,7 @@ internal sealed class SnapshotDispatcher(LoopContext context, LogState log, LogR
         }
     }
 
-    private void Handle(SendEnded ended)
+    private void Handle(SendEndedEvent ended)
     {
         context.SnapshotTransfers.Remove(ended.Peer);
         if (ended.Term != _term || !retention.InTransfer.Remove(ended.Peer, out long index) || ended.Term != context.Core.Term)
@@ -97,7 +97,7 @@ internal sealed class SnapshotDispatcher(LoopContext context, LogState log, LogR
         CancelOtherTerms();
         _term = context.Core.Term;
         retention.InTransfer[peer] = index;
-        worker.Enqueue(new SendJob(peer, _term, minIndex));
+        worker.Enqueue(new SendSnapshotJob(peer, _term, minIndex));
     }
 
     /// <summary>Ends transfers that began in another term, because the core no longer waits for them.</summary>
@@ -107,7 +107,7 @@ internal sealed class SnapshotDispatcher(LoopContext context, LogState log, LogR
         {
             retention.InTransfer.Clear();
             context.SnapshotTransfers.Clear();
-            worker.Enqueue(new CancelSends());
+            worker.Enqueue(new CancelSendsJob());
         }
     }
 }

@@ -17,17 +17,17 @@ internal sealed class SnapshotInstaller(
 
     public override void Register(InputRouter inputs)
     {
-        inputs.Add<ReceiveProgress>(Handle);
-        inputs.Add<LoadProgress>(progress => context.Loading = context.Loading! with { LoadedBytes = progress.DoneBytes });
-        inputs.Add<SnapshotLoaded>(Handle);
+        inputs.Add<ReceiveProgressEvent>(Handle);
+        inputs.Add<LoadProgressEvent>(progress => context.Loading = context.Loading! with { LoadedBytes = progress.DoneBytes });
+        inputs.Add<SnapshotLoadedEvent>(Handle);
         inputs.Add<RefusedSnapshot>(Handle);
     }
 
     /// <summary>Handles a chunk that the core has accepted.</summary>
-    public void Handle(InstallSnapshot chunk) => worker.Enqueue(new ReceiveJob(chunk));
+    public void Handle(InstallSnapshot chunk) => worker.Enqueue(new StoreChunkJob(chunk));
 
     /// <summary>Handles a complete snapshot, which is checked and durable.</summary>
-    public void Handle(SnapshotReceived received)
+    public void Handle(SnapshotReceivedEvent received)
     {
         scheduler.RecordLatest(received.Metadata);
 
@@ -45,7 +45,7 @@ internal sealed class SnapshotInstaller(
 
     /// <summary>Replaces this node's corrupt state with the leader's snapshot. The snapshot is at least as recent as the old state. The log changes only if the
     /// snapshot is beyond the commit index.</summary>
-    public void Replace(SnapshotReceived received)
+    public void Replace(SnapshotReceivedEvent received)
     {
         SnapshotMetadata snapshot = received.Metadata;
         scheduler.RecordLatest(snapshot, replaces: true);
@@ -61,7 +61,7 @@ internal sealed class SnapshotInstaller(
         Load(snapshot);
     }
 
-    private void Handle(ReceiveProgress progress)
+    private void Handle(ReceiveProgressEvent progress)
     {
         if (progress.Term == context.Core.Term)
         {
@@ -69,7 +69,7 @@ internal sealed class SnapshotInstaller(
         }
     }
 
-    private void Handle(SnapshotLoaded loaded)
+    private void Handle(SnapshotLoadedEvent loaded)
     {
         context.Counters.SnapshotsInstalled++;
         applier.Install(loaded.Store, loaded.Metadata);
@@ -87,9 +87,9 @@ internal sealed class SnapshotInstaller(
     // Drop the old state first, because two states may not fit in memory. After a crash, the node recovers from the snapshot and the log after it.
     private void Load(SnapshotMetadata snapshot)
     {
-        context.Loading = new SnapshotLoad(snapshot.LastIncluded, LoadedBytes: 0, snapshot.LengthBytes);
+        context.Loading = new SnapshotLoadStatus(snapshot.LastIncluded, LoadedBytes: 0, snapshot.LengthBytes);
         context.StateChanged();
-        worker.Enqueue(new LoadJob(snapshot, applier.DropState(snapshot.LastIncluded.Index)));
+        worker.Enqueue(new LoadSnapshotJob(snapshot, applier.DropState(snapshot.LastIncluded.Index)));
     }
 
     private void Acknowledge(NodeId sender, EntryId lastIncluded, long nextOffset, bool isChecking = false)

@@ -4,28 +4,28 @@ namespace RaftStore.Node.Snapshots;
 /// <param name="Reader">The state, captured in constant time. The saver disposes of the reader.</param>
 /// <param name="Metadata">Describes the state; the length is not known yet.</param>
 /// <param name="Space">The disk space that the snapshot takes and frees.</param>
-internal sealed record SaveJob(KvReader Reader, SnapshotMetadata Metadata, SnapshotSpace Space);
+internal sealed record SaveSnapshotJob(KvReader Reader, SnapshotMetadata Metadata, SnapshotSpace Space);
 
 /// <summary>Send the newest snapshot to a follower.</summary>
 /// <param name="Term">The term in which this node leads.</param>
 /// <param name="MinIndex">The lowest index at which a snapshot is useful to the follower.</param>
-internal sealed record SendJob(NodeId Peer, long Term, long MinIndex);
+internal sealed record SendSnapshotJob(NodeId Peer, long Term, long MinIndex);
 
 /// <summary>A follower has acknowledged an offset in the snapshot file.</summary>
-internal sealed record ChunkAcknowledged(InstallSnapshotResponse Response);
+internal sealed record ChunkAckJob(InstallSnapshotResponse Response);
 
 /// <summary>The snapshot connection to a follower was reopened, so all chunks in flight are lost.</summary>
-internal sealed record ResendJob(NodeId Peer);
+internal sealed record ResendChunksJob(NodeId Peer);
 
 /// <summary>Stop sending, because this node no longer leads.</summary>
-internal sealed record CancelSends;
+internal sealed record CancelSendsJob;
 
 /// <summary>Stop sending all but the newest snapshot, to free disk space.</summary>
-internal sealed record CancelOldSends;
+internal sealed record CancelOldSendsJob;
 
 /// <summary>Store a received chunk. Either the core has accepted the chunk, or the chunk belongs to a repair.</summary>
 /// <param name="Replaces">True if the received snapshot may replace a corrupt local snapshot at the same index.</param>
-internal sealed record ReceiveJob(InstallSnapshot Chunk, bool Replaces = false);
+internal sealed record StoreChunkJob(InstallSnapshot Chunk, bool Replaces = false);
 
 /// <summary>Mark this node as quarantined.</summary>
 internal sealed record MarkQuarantineJob(QuarantineInfo Note);
@@ -34,43 +34,43 @@ internal sealed record MarkQuarantineJob(QuarantineInfo Note);
 internal sealed record UnmarkQuarantineJob;
 
 /// <summary>The quarantine mark is durable, or could not be written because the disk is full.</summary>
-internal sealed record QuarantineMarked(bool IsDurable);
+internal sealed record QuarantineMarkedEvent(bool IsDurable);
 
 /// <summary>The quarantine mark is durably removed.</summary>
-internal sealed record QuarantineUnmarked;
+internal sealed record QuarantineUnmarkedEvent;
 
 /// <summary>A snapshot is written and durable.</summary>
-internal sealed record SnapshotSaved(SnapshotMetadata Metadata);
+internal sealed record SnapshotSavedEvent(SnapshotMetadata Metadata);
 
 /// <summary>A snapshot could not be written because the disk is full.</summary>
-internal sealed record SnapshotNotSaved(SnapshotMetadata Metadata);
+internal sealed record SnapshotSaveFailedEvent(SnapshotMetadata Metadata);
 
-internal sealed record ChunkReady(NodeId Peer, long Term, PeerFrame Frame, SnapshotTransfer Progress);
+internal sealed record ChunkReadyEvent(NodeId Peer, long Term, PeerFrame Frame, SnapshotTransfer Progress);
 
 /// <summary>Sending to a follower has ended.</summary>
 /// <param name="IsInstalled">True if the follower has installed the snapshot; false if the transfer was abandoned.</param>
-internal sealed record SendEnded(NodeId Peer, long Term, bool IsInstalled);
+internal sealed record SendEndedEvent(NodeId Peer, long Term, bool IsInstalled);
 
 /// <summary>How much of a snapshot has been received. The event loop reports this progress to the sender.</summary>
 /// <param name="IsChecking">True while the complete snapshot is being checked.</param>
-internal sealed record ReceiveProgress(NodeId Sender, long Term, EntryId LastIncluded, long NextOffsetBytes, bool IsChecking);
+internal sealed record ReceiveProgressEvent(NodeId Sender, long Term, EntryId LastIncluded, long NextOffsetBytes, bool IsChecking);
 
 /// <summary>The disk has no space for an incoming snapshot.</summary>
 /// <param name="NeededBytes">The disk space that the snapshot needs.</param>
-internal sealed record SnapshotNeedsSpace(long NeededBytes);
+internal sealed record SnapshotNoSpaceEvent(long NeededBytes);
 
 /// <summary>A received snapshot is complete, checked, and durable under its final name. The next snapshot is not reported until the event loop responds with
-/// <see cref="LoadJob"/> or <see cref="SkipSnapshotJob"/>.</summary>
-internal sealed record SnapshotReceived(NodeId Sender, long Term, SnapshotMetadata Metadata);
+/// <see cref="LoadSnapshotJob"/> or <see cref="SkipSnapshotJob"/>.</summary>
+internal sealed record SnapshotReceivedEvent(NodeId Sender, long Term, SnapshotMetadata Metadata);
 
 /// <summary>Load the state from the newest snapshot.</summary>
 /// <param name="Dropped">The old state, to free first; null if there is none.</param>
-internal sealed record LoadJob(SnapshotMetadata Metadata, KvStore? Dropped = null);
+internal sealed record LoadSnapshotJob(SnapshotMetadata Metadata, KvStore? Dropped = null);
 
 /// <summary>Do not load the last received snapshot, because this node already has its entries in the log.</summary>
 internal sealed record SkipSnapshotJob;
 
 /// <summary>How much of a snapshot is loaded.</summary>
-internal sealed record LoadProgress(EntryId LastIncluded, long DoneBytes);
+internal sealed record LoadProgressEvent(EntryId LastIncluded, long DoneBytes);
 
-internal sealed record SnapshotLoaded(SnapshotMetadata Metadata, KvStore Store);
+internal sealed record SnapshotLoadedEvent(SnapshotMetadata Metadata, KvStore Store);

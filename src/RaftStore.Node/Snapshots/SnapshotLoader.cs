@@ -11,7 +11,7 @@ internal sealed class SnapshotLoader(SnapshotStore store, int pieceBytes, InputQ
     /// <summary>Bytes between two progress reports.</summary>
     private const long ReportBytes = 16 << 20;
 
-    private LoadJob? _job;
+    private LoadSnapshotJob? _job;
     private SnapshotScan? _scan;
     private long _reportedBytes;
 
@@ -21,7 +21,7 @@ internal sealed class SnapshotLoader(SnapshotStore store, int pieceBytes, InputQ
     /// <summary>Frees the old state's memory at once; may be null.</summary>
     public Action? Reclaim { get; set; }
 
-    public void Begin(LoadJob job)
+    public void Begin(LoadSnapshotJob job)
     {
         job.Dropped?.Dispose();
         job = job with { Dropped = null };
@@ -39,7 +39,7 @@ internal sealed class SnapshotLoader(SnapshotStore store, int pieceBytes, InputQ
     /// stop.</exception>
     public void LoadNext()
     {
-        LoadJob job = _job!;
+        LoadSnapshotJob job = _job!;
         try
         {
             if (_scan!.ReadNext())
@@ -47,7 +47,7 @@ internal sealed class SnapshotLoader(SnapshotStore store, int pieceBytes, InputQ
                 KvStore loaded = KvStore.FromSnapshot(_scan.Loader);
                 _scan.Close();
                 (_scan, _job) = (null, null);
-                inputs.AddEvent(new SnapshotLoaded(job.Metadata, loaded));
+                inputs.AddEvent(new SnapshotLoadedEvent(job.Metadata, loaded));
                 return;
             }
         }
@@ -59,7 +59,7 @@ internal sealed class SnapshotLoader(SnapshotStore store, int pieceBytes, InputQ
         if (_scan.DoneBytes - _reportedBytes >= ReportBytes)
         {
             _reportedBytes = _scan.DoneBytes;
-            inputs.AddEvent(new LoadProgress(job.Metadata.LastIncluded, _reportedBytes));
+            inputs.AddEvent(new LoadProgressEvent(job.Metadata.LastIncluded, _reportedBytes));
         }
     }
 }

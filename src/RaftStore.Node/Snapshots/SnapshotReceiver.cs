@@ -18,7 +18,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
     public bool CanCheck => _checked is not null && !_isUndecided;
 
     /// <summary>Handles a chunk, and reports how much of the file is complete.</summary>
-    public void Handle(ReceiveJob job)
+    public void Handle(StoreChunkJob job)
     {
         InstallSnapshot chunk = job.Chunk;
         if (_checked is InstallSnapshot whole)
@@ -40,7 +40,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
         if (store.MissingBytes(chunk.Snapshot) > 0)
         {
             // Send no response: the sender retries the chunk and eventually gives up. A partial file would only take disk space from the log.
-            inputs.AddEvent(new SnapshotNeedsSpace(chunk.Snapshot.LengthBytes));
+            inputs.AddEvent(new SnapshotNoSpaceEvent(chunk.Snapshot.LengthBytes));
             return;
         }
 
@@ -73,7 +73,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
                 EndChecking();
                 store.CompleteReceived(whole.Snapshot, _replaces);
                 _isUndecided = true;
-                inputs.AddEvent(new SnapshotReceived(whole.From, whole.Term, whole.Snapshot));
+                inputs.AddEvent(new SnapshotReceivedEvent(whole.From, whole.Term, whole.Snapshot));
             }
         }
         catch (Exception damage) when (damage is DataDirectoryException or FormatException)
@@ -122,5 +122,5 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
     }
 
     private void Report(InstallSnapshot chunk, long nextOffset, bool isChecking = false)
-        => inputs.AddEvent(new ReceiveProgress(chunk.From, chunk.Term, chunk.Snapshot.LastIncluded, nextOffset, isChecking));
+        => inputs.AddEvent(new ReceiveProgressEvent(chunk.From, chunk.Term, chunk.Snapshot.LastIncluded, nextOffset, isChecking));
 }

@@ -3,20 +3,20 @@ using RaftStore.Storage.Snapshots;
 namespace RaftStore.Node.Snapshots;
 
 /// <summary>Writes a captured state to a snapshot file. Snapshot thread only.</summary>
-internal sealed class SnapshotSaver(SnapshotStore store, RateLimit rate)
+internal sealed class SnapshotSaver(SnapshotStore store, SnapshotRateLimiter rate)
 {
     /// <summary>Blocks the calling thread until the given time, and returns the current time; null to write without waiting.</summary>
     public Func<long, long>? WaitUntil { get; set; }
 
     /// <summary>Writes the file and makes it durable under its final name.</summary>
     /// <returns>Null if the disk is full; the unfinished file is deleted.</returns>
-    public SnapshotFile? Save(SaveJob job, long nowMs)
+    public SnapshotFile? Save(SaveSnapshotJob job, long nowMs)
     {
         try
         {
             using KvReader reader = job.Reader;
             using SnapshotFileWriter writer = store.Create(job.Metadata);
-            reader.WriteSnapshot(writer, new Pacer(rate, WaitUntil, job.Space, nowMs).Progress);
+            reader.WriteSnapshot(writer, new WriteThrottle(rate, WaitUntil, job.Space, nowMs).Progress);
 
             // The sync may be slow, so first release the versions that the reader pins.
             reader.Dispose();
@@ -29,7 +29,7 @@ internal sealed class SnapshotSaver(SnapshotStore store, RateLimit rate)
     }
 
     /// <summary>Limits how fast one snapshot is written.</summary>
-    private sealed class Pacer(RateLimit rate, Func<long, long>? waitUntil, SnapshotSpace space, long nowMs)
+    private sealed class WriteThrottle(SnapshotRateLimiter rate, Func<long, long>? waitUntil, SnapshotSpace space, long nowMs)
     {
         /// <summary>The shortest wait. Shorter waits are combined, because on a busy machine each wait also costs a scheduling delay.</summary>
         private const long MinWaitMs = 20;

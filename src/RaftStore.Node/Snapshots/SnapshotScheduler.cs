@@ -39,7 +39,7 @@ internal sealed class SnapshotScheduler : LoopComponent
     private readonly LogRetention _retention;
     private readonly SnapshotWorker _worker;
     private readonly Configuration _initialMembers;
-    private SaveJob? _saving;
+    private SaveSnapshotJob? _saving;
     private long _triedBytes = long.MaxValue;
     private long _savedSteps;
     private long _checkedSteps;
@@ -103,10 +103,10 @@ internal sealed class SnapshotScheduler : LoopComponent
 
     public override void Register(InputRouter inputs)
     {
-        inputs.Add<CaptureInput>(capture => _context.Respond(capture.Completion, Capture(ReaderKind.Backup)));
-        inputs.Add<SnapshotSaved>(Handle);
-        inputs.Add<SnapshotNotSaved>(Handle);
-        inputs.Add<SnapshotNeedsSpace>(needs => _incoming = (needs.NeededBytes, _context.NowMs + IncomingReserveMs));
+        inputs.Add<StateCaptureInput>(capture => _context.Respond(capture.Completion, Capture(ReaderKind.Backup)));
+        inputs.Add<SnapshotSavedEvent>(Handle);
+        inputs.Add<SnapshotSaveFailedEvent>(Handle);
+        inputs.Add<SnapshotNoSpaceEvent>(needs => _incoming = (needs.NeededBytes, _context.NowMs + IncomingReserveMs));
         inputs.Add<DamagedSnapshot>(Handle);
         inputs.Add<DamagedLog>(Handle);
     }
@@ -180,7 +180,7 @@ internal sealed class SnapshotScheduler : LoopComponent
 
     private bool IsLogLong(int factor) => _log.LengthBytes / factor > Math.Max(_context.Options.SnapshotLogBytes, _latestBytes);
 
-    private void Handle(SnapshotSaved saved)
+    private void Handle(SnapshotSavedEvent saved)
     {
         Ended(saved.Metadata);
         _context.Counters.SnapshotsTaken++;
@@ -188,14 +188,14 @@ internal sealed class SnapshotScheduler : LoopComponent
         {
             // Delay the next snapshot until the log is purged and the free space has been checked again.
             _notBeforeMs = Math.Max(_notBeforeMs, _context.NowMs + SettleMs);
-            _worker.Enqueue(new CancelOldSends());
+            _worker.Enqueue(new CancelOldSendsJob());
         }
 
         RecordLatest(saved.Metadata);
         _retention.Purge(LatestIndex);
     }
 
-    private void Handle(SnapshotNotSaved failed)
+    private void Handle(SnapshotSaveFailedEvent failed)
     {
         Ended(failed.Metadata);
         _context.Counters.SnapshotsFailed++;
@@ -245,7 +245,7 @@ internal sealed class SnapshotScheduler : LoopComponent
 
         _triedBytes = _applier.Store!.SnapshotBytes;
         _savedSteps = _applier.Store.Steps;
-        _saving = new SaveJob(captured.Reader, captured.Metadata, SpaceFor(_triedBytes));
+        _saving = new SaveSnapshotJob(captured.Reader, captured.Metadata, SpaceFor(_triedBytes));
         _worker.Enqueue(_saving);
     }
 

@@ -5,7 +5,7 @@ using RaftStore.Storage.Snapshots;
 namespace RaftStore.Node.Snapshots;
 
 /// <summary>All snapshots that this leader is sending. The followers take turns, one chunk each. Snapshot thread only.</summary>
-internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, RateLimit rate, InputQueue inputs)
+internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, SnapshotRateLimiter rate, InputQueue inputs)
 {
     private readonly List<SnapshotSender> _sends = [];
     private int _turn;
@@ -14,12 +14,12 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
     public bool CanSend(long nowMs) => rate.IsOpen(nowMs) && _sends.Exists(send => send.CanSend);
 
     /// <summary>Starts sending the newest snapshot, or reports failure if that snapshot is too old for the follower.</summary>
-    public void Begin(SendJob job, long nowMs)
+    public void Begin(SendSnapshotJob job, long nowMs)
     {
         _sends.RemoveAll(send => send.Peer == job.Peer);
         if (store.Latest is not SnapshotFile file || file.Metadata.LastIncluded.Index < job.MinIndex)
         {
-            inputs.AddEvent(new SendEnded(job.Peer, job.Term, IsInstalled: false));
+            inputs.AddEvent(new SendEndedEvent(job.Peer, job.Term, IsInstalled: false));
             return;
         }
 
@@ -134,7 +134,7 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
         PeerFrame frame = SnapshotChunkCodec.Encode(envelope, send.Metadata, offset, bytes, target => Read(send.File, offset, target));
         rate.Spend(bytes, nowMs);
         send.Sent(bytes, nowMs);
-        inputs.AddEvent(new ChunkReady(send.Peer, send.Term, frame, send.Progress));
+        inputs.AddEvent(new ChunkReadyEvent(send.Peer, send.Term, frame, send.Progress));
     }
 
     private void Read(SnapshotFile file, long offset, Span<byte> target)
@@ -147,7 +147,7 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
     {
         SnapshotSender send = _sends[index];
         _sends.RemoveAt(index);
-        inputs.AddEvent(new SendEnded(send.Peer, send.Term, isInstalled));
+        inputs.AddEvent(new SendEndedEvent(send.Peer, send.Term, isInstalled));
         DropOldFiles();
     }
 

@@ -32,7 +32,7 @@ public sealed class SnapshotWorker
     {
         _quarantine = quarantine;
         _inputs = inputs;
-        RateLimit rate = new(options.SnapshotBytesPerSecond);
+        SnapshotRateLimiter rate = new(options.SnapshotBytesPerSecond);
         _saver = new SnapshotSaver(store, rate);
         _senders = new SnapshotSenders(options, store, rate, inputs);
         int pieceBytes = PieceChunks * options.SnapshotChunkBytes;
@@ -134,7 +134,7 @@ public sealed class SnapshotWorker
     {
         lock (_gate)
         {
-            if (job is ReceiveJob && ++_waitingChunks > MaxChunks)
+            if (job is StoreChunkJob && ++_waitingChunks > MaxChunks)
             {
                 _waitingChunks--;
                 return false;
@@ -166,7 +166,7 @@ public sealed class SnapshotWorker
                 return null;
             }
 
-            _waitingChunks -= job is ReceiveJob ? 1 : 0;
+            _waitingChunks -= job is StoreChunkJob ? 1 : 0;
             return job;
         }
     }
@@ -197,30 +197,30 @@ public sealed class SnapshotWorker
     {
         switch (job)
         {
-            case SaveJob save:
+            case SaveSnapshotJob save:
                 SnapshotFile? file = _saver.Save(save, nowMs);
-                _inputs.AddEvent(file is null ? new SnapshotNotSaved(save.Metadata) : new SnapshotSaved(file.Metadata));
+                _inputs.AddEvent(file is null ? new SnapshotSaveFailedEvent(save.Metadata) : new SnapshotSavedEvent(file.Metadata));
                 _senders.SnapshotWritten();
                 break;
-            case SendJob send:
+            case SendSnapshotJob send:
                 _senders.Begin(send, nowMs);
                 break;
-            case ChunkAcknowledged response:
+            case ChunkAckJob response:
                 _senders.Handle(response.Response, nowMs);
                 break;
-            case ResendJob resend:
+            case ResendChunksJob resend:
                 _senders.Resend(resend.Peer, nowMs);
                 break;
-            case CancelOldSends:
+            case CancelOldSendsJob:
                 _senders.CancelOld();
                 break;
-            case CancelSends:
+            case CancelSendsJob:
                 _senders.Cancel();
                 break;
-            case ReceiveJob receive:
+            case StoreChunkJob receive:
                 _receiver.Handle(receive);
                 break;
-            case LoadJob load:
+            case LoadSnapshotJob load:
                 _receiver.Decided();
                 _loader.Begin(load);
                 break;
@@ -228,11 +228,11 @@ public sealed class SnapshotWorker
                 _receiver.Decided();
                 break;
             case MarkQuarantineJob mark:
-                _inputs.AddEvent(new QuarantineMarked(TryMark(mark.Note)));
+                _inputs.AddEvent(new QuarantineMarkedEvent(TryMark(mark.Note)));
                 break;
             case UnmarkQuarantineJob:
                 _quarantine.Remove();
-                _inputs.AddEvent(new QuarantineUnmarked());
+                _inputs.AddEvent(new QuarantineUnmarkedEvent());
                 break;
             default:
                 throw new NotSupportedException($"Unknown job {job.GetType().Name}.");

@@ -46,7 +46,7 @@ internal sealed class Applier
     private EntryId _done;
     private long _doneClusterTimeMs;
 
-    public Applier(NodeStart start, LoopContext context, ProposedWrites writes)
+    public Applier(NodeInitialState start, LoopContext context, ProposedWrites writes)
     {
         _context = context;
         _core = context.Core;

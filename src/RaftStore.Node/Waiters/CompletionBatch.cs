@@ -48,7 +48,7 @@ internal sealed class CompletionBatch
     {
         ResultCount++;
         completion.Result = result;
-        if (Mode == ResumeMode.AllInline || (Mode == ResumeMode.SomeInline && completion.ResumeOn == ResumeOn.EventLoop))
+        if (Mode == ResumeMode.AllInline || (Mode == ResumeMode.SomeInline && completion.ResumeOn == ContinuationThread.EventLoop))
         {
             _inline.Add(completion);
         }

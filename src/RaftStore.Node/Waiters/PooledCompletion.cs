@@ -6,7 +6,7 @@ namespace RaftStore.Node.Waiters;
 internal interface ICompletion
 {
     /// <summary>The thread on which the caller continues.</summary>
-    ResumeOn ResumeOn { get; }
+    ContinuationThread ResumeOn { get; }
 
     /// <summary>Gives the caller its result, and runs the caller's continuation on this thread.</summary>
     void Deliver();
@@ -16,9 +16,9 @@ internal interface ICompletion
 /// result.</summary>
 internal abstract class PooledCompletion<TResult> : Waiter, ICompletion
 {
-    private readonly Source _source;
+    private readonly CompletionSource _source;
 
-    protected PooledCompletion() => _source = new Source(this);
+    protected PooledCompletion() => _source = new CompletionSource(this);
 
     /// <summary>The result that <see cref="Deliver"/> gives to the caller.</summary>
     public TResult? Result { get; set; }
@@ -41,7 +41,7 @@ internal abstract class PooledCompletion<TResult> : Waiter, ICompletion
     /// <summary>Clears the fields of the derived class and returns the waiter to the pool.</summary>
     protected abstract void Recycle();
 
-    private sealed class Source(PooledCompletion<TResult> owner) : ValueTaskCompletionSource<TResult>(runContinuationsAsynchronously: false)
+    private sealed class CompletionSource(PooledCompletion<TResult> owner) : ValueTaskCompletionSource<TResult>(runContinuationsAsynchronously: false)
     {
         /// <inheritdoc/>
         protected override void AfterConsumed() => owner.Reset();

@@ -8,7 +8,7 @@ internal abstract class Waiter
     public long DeadlineMs { get; set; }
 
     /// <summary>The thread on which the request's caller continues.</summary>
-    public ResumeOn ResumeOn { get; set; }
+    public ContinuationThread ResumeOn { get; set; }
 
     /// <summary>True to wait until the deadline even if the cluster has had no leader for a long time.</summary>
     public bool WaitsForLeader { get; set; }

@@ -1,7 +1,7 @@
 namespace RaftStore.Node.Writes;
 
 /// <summary>What a leader knows about an incoming forwarded command.</summary>
-internal enum ForwardVerdict
+internal enum DeduplicationResult
 {
     /// <summary>The command has arrived for the first time.</summary>
     New,
@@ -25,7 +25,7 @@ internal sealed class ForwardDeduplicator
     public const int MaxSenders = 128;
 
     private readonly List<long> _terms = [];
-    private readonly List<Sender> _senders = [];
+    private readonly List<SenderWindow> _senders = [];
 
     public int SenderCount => _senders.Count;
 
@@ -50,13 +50,13 @@ internal sealed class ForwardDeduplicator
     public bool Remembers(long term) => _terms.Contains(term);
 
     /// <summary>Checks a command and remembers it.</summary>
-    public ForwardVerdict Check(long term, NodeId from, ulong id)
+    public DeduplicationResult Check(long term, NodeId from, ulong id)
     {
         bool isNew = _terms.Contains(term) && SenderOf(term, from, id >> 32).TryAdd((long)(id & uint.MaxValue));
-        return isNew ? ForwardVerdict.New : ForwardVerdict.MaybeDuplicate;
+        return isNew ? DeduplicationResult.New : DeduplicationResult.MaybeDuplicate;
     }
 
-    private Sender SenderOf(long term, NodeId from, ulong run)
+    private SenderWindow SenderOf(long term, NodeId from, ulong run)
     {
         for (int i = _senders.Count - 1; i >= 0; i--)
         {
@@ -71,13 +71,13 @@ internal sealed class ForwardDeduplicator
             _senders.RemoveAt(0);
         }
 
-        Sender sender = new(term, from, run);
+        SenderWindow sender = new(term, from, run);
         _senders.Add(sender);
         return sender;
     }
 
     /// <summary>The ids that a member has used since it started, with one bit for each recent id.</summary>
-    private sealed class Sender(long term, NodeId from, ulong run)
+    private sealed class SenderWindow(long term, NodeId from, ulong run)
     {
         private readonly ulong[] _seen = new ulong[WindowIds / 64];
         private long _newest = -1;

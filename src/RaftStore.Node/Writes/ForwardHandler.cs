@@ -29,7 +29,7 @@ internal sealed class ForwardHandler(LoopContext context, WaiterPool<WriteWaiter
     public void Lead(long term) => _deduplicator.Lead(term);
 
     /// <summary>Handles writes from another node. A non-member gets no response.</summary>
-    public void Handle(ForwardInput input)
+    public void Handle(ForwardedWritesInput input)
     {
         ForwardRequest request = input.Request;
         bool isMember = context.Core.Knows(request.From);
@@ -37,7 +37,7 @@ internal sealed class ForwardHandler(LoopContext context, WaiterPool<WriteWaiter
         bool isAdmitted = input.Refusal == RefusalReason.None;
         foreach (ForwardedCommand command in request.Commands)
         {
-            bool isNew = isMember && _deduplicator.Check(request.Term, request.From, command.Id) == ForwardVerdict.New;
+            bool isNew = isMember && _deduplicator.Check(request.Term, request.From, command.Id) == DeduplicationResult.New;
             if (isNew && isAdmitted && leadsTerm)
             {
                 accept(RentFor(request, command));
@@ -68,7 +68,7 @@ internal sealed class ForwardHandler(LoopContext context, WaiterPool<WriteWaiter
                 // This node was the leader of the query's term before restarting, so the outcome is lost.
                 responder.Remember(query.From, new ForwardedResult(id, ForwardOutcome.Unknown, default));
             }
-            else if (responder.Find(query.From, id) is null && _deduplicator.Check(query.Term, query.From, id) == ForwardVerdict.New)
+            else if (responder.Find(query.From, id) is null && _deduplicator.Check(query.Term, query.From, id) == DeduplicationResult.New)
             {
                 // The command was lost in transit. Any copy that arrives later is rejected.
                 responder.Remember(query.From, new ForwardedResult(id, ForwardOutcome.NotLeader, default));

@@ -77,7 +77,7 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
     public void FinishApplied() => FinishCommitted(context.Core.AppliedIndex);
 
     /// <summary>Handles a lost or reopened connection to a peer.</summary>
-    public void Handle(PeerChange change)
+    public void Handle(PeerConnectionChange change)
     {
         if (change is { Channel: PeerChannel.Bulk, IsConnected: true })
         {

@@ -48,11 +48,11 @@ internal sealed class WritePath : LoopComponent
     public override void Register(InputRouter inputs)
     {
         inputs.Add<WriteWaiter>(Handle);
-        inputs.Add<ForwardInput>(Handle);
+        inputs.Add<ForwardedWritesInput>(Handle);
         inputs.Add<ForwardQuery>(_forwardHandler.Handle);
         inputs.Add<ForwardResponse>(_forwarder.Handle);
-        inputs.Add<PeerChange>(_forwarder.Handle);
-        inputs.Add<PeerChange>(_tracer.Handle);
+        inputs.Add<PeerConnectionChange>(_forwarder.Handle);
+        inputs.Add<PeerConnectionChange>(_tracer.Handle);
     }
 
     private void Handle(WriteWaiter write)
@@ -81,7 +81,7 @@ internal sealed class WritePath : LoopComponent
         _waiting.Add(write);
     }
 
-    private void Handle(ForwardInput input)
+    private void Handle(ForwardedWritesInput input)
     {
         if (_context.IsLeader)
         {

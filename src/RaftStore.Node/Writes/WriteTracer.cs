@@ -78,7 +78,7 @@ internal sealed class WriteTracer(LoopContext context, PeerRpc rpc)
     }
 
     /// <summary>Forgets the leader's response when the connection to the leader changes, because the leader may have restarted with an older build.</summary>
-    public void Handle(PeerChange change)
+    public void Handle(PeerConnectionChange change)
     {
         if (change.Channel == PeerChannel.Bulk && change.Peer == _accepting?.Leader)
         {

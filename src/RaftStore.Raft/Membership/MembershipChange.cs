@@ -10,18 +10,19 @@ public abstract record MembershipChange;
 /// <param name="AutoPromote">If true, the leader promotes the learner once it has caught up.</param>
 /// <param name="Replaces">The voter to remove when this learner is promoted, if any.</param>
 /// <param name="Instance">The data directory that claims the learner's id; 0 if the id is unclaimed.</param>
-public sealed record AddLearner(string Name, string PeerAddress, string ClientAddress, bool AutoPromote, NodeId Replaces, ulong Instance) : MembershipChange;
+public sealed record LearnerAddition(string Name, string PeerAddress, string ClientAddress, bool AutoPromote, NodeId Replaces, ulong Instance)
+    : MembershipChange;
 
 /// <summary>Promotes a learner to a voter. The request is refused until the learner has caught up.</summary>
-public sealed record PromoteLearner(NodeId Id) : MembershipChange;
+public sealed record LearnerPromotion(NodeId Id) : MembershipChange;
 
 /// <summary>Removes a member. Its id is never reused.</summary>
 /// <param name="Force">Removes the member even if too few of the remaining voters are responding to form a quorum.</param>
-public sealed record RemoveMember(NodeId Id, bool Force) : MembershipChange;
+public sealed record MemberRemoval(NodeId Id, bool Force) : MembershipChange;
 
 /// <summary>Changes a member's name or addresses; a null argument leaves that field unchanged.</summary>
 /// <param name="Instance">Claims the id for a data directory; refused if another directory has claimed the id.</param>
-public sealed record UpdateMember(NodeId Id, string? PeerAddress, string? ClientAddress, ulong? Instance) : MembershipChange
+public sealed record MemberUpdate(NodeId Id, string? PeerAddress, string? ClientAddress, ulong? Instance) : MembershipChange
 {
     /// <summary>The new name. A member that was added only by its address gets a name when it starts.</summary>
     public string? Name { get; init; }

@@ -76,7 +76,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     public long SnapshotIndex { get; set; }
 
     /// <summary>A learner's progress towards promotion; null for a voter.</summary>
-    public CatchUp? CatchUp { get; set; }
+    public CatchUpTracker? CatchUp { get; set; }
 
     /// <summary>True if a message may be sent now.</summary>
     public bool CanSend => State switch

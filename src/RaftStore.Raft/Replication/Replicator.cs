@@ -58,7 +58,7 @@ internal sealed class Replicator
             {
                 Progress follower = Find(member.Id) ?? new Progress(member.Id, _state.Options, _state.Log.Last.Index + 1);
                 follower.CatchUp = configuration.IsVoter(member.Id) ? null : follower.CatchUp
-                    ?? new CatchUp(_state.Options, _state.Log.Last.Index, _state.NowMs);
+                    ?? new CatchUpTracker(_state.Options, _state.Log.Last.Index, _state.NowMs);
                 followers.Add(follower);
             }
         }

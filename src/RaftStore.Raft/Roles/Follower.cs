@@ -8,7 +8,7 @@ namespace RaftStore.Raft.Roles;
 /// <summary>Follows the leader of its term, or waits for a leader (Figure 2, rules for followers, and AppendEntries, receiver).</summary>
 internal sealed class Follower(CoreState state) : Role(state)
 {
-    private readonly RemoteReads _reads = new(state);
+    private readonly ForwardedReads _reads = new(state);
     private NodeId _leader;
     private long _leaderContactMs = -1;
 

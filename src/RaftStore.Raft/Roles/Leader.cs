@@ -12,7 +12,7 @@ internal sealed class Leader : Role
 {
     private readonly Replicator _replicator;
     private readonly ReadIndexRounds _rounds;
-    private readonly MembershipChanges _membership;
+    private readonly MembershipChanger _membership;
     private readonly LeadershipTransfer _transfer;
     private readonly Func<Progress, long> _contactMs;
     private readonly long _electedMs;
@@ -25,7 +25,7 @@ internal sealed class Leader : Role
     {
         _replicator = new Replicator(state);
         _rounds = new ReadIndexRounds(state, _replicator);
-        _membership = new MembershipChanges(state, _replicator);
+        _membership = new MembershipChanger(state, _replicator);
         _transfer = new LeadershipTransfer(state, _replicator);
         _electedMs = state.NowMs;
         state.StepDownReason = StepDownReason.NewerTerm;

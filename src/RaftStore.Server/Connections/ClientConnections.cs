@@ -35,7 +35,7 @@ internal sealed class ClientConnections
         _slowClients = new SlowClientLimiter(SlowClientLimiter.MaxPermitsFor(settings.MaxMemoryBytes));
         MaxStreams = (int)Math.Clamp(settings.MaxMemoryBytes / 64 / StreamBytes, 512, 16 << 10);
         int wanted = (int)Math.Min(settings.MaxConnections, settings.MaxMemoryBytes / 8 / ConnectionBytes);
-        int limit = OpenFiles.MaxConnections(wanted, OpenFiles.Count(), OpenFiles.Limits());
+        int limit = OpenFileLimit.MaxConnections(wanted, OpenFileLimit.Count(), OpenFileLimit.Limits());
         (LimitedBy, string source) = limit < wanted ? ("open-files", "the limit on open files, ulimit -n")
             : wanted < settings.MaxConnections ? ("max-memory", "--max-memory") : ("connection-limit", "--connection-limit");
 

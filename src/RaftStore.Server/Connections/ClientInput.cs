@@ -7,7 +7,7 @@ namespace RaftStore.Server.Connections;
 
 /// <summary>Reads the requests of one connection. Kestrel reads inline, either on the shared socket thread or, after a response, on the event loop. A client
 /// that never stops sending must not block those threads, so its reads eventually move to the thread pool.</summary>
-internal sealed class ClientInput(PipeReader input, ClientMeter? meter, RecentClients clients) : PipeReader
+internal sealed class ClientInput(PipeReader input, ClientMeter? meter, ActiveClientCounter clients) : PipeReader
 {
     /// <summary>How many reads may run inline before reading moves to the thread pool. An ordinary request takes one or two reads.</summary>
     public const int ReadsAtOnce = 64;

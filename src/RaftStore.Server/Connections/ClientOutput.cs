@@ -20,7 +20,7 @@ internal sealed class ClientOutput : PipeWriter, IDuplexPipe, IEvictable
     private long _unsent;
     private bool _hasShortTimeout;
 
-    private ClientOutput(ConnectionContext connection, SlowClientLimiter slowClients, ClientMeter? meter, RecentClients recent)
+    private ClientOutput(ConnectionContext connection, SlowClientLimiter slowClients, ClientMeter? meter, ActiveClientCounter recent)
     {
         _meter = meter;
         _connection = connection;
@@ -56,7 +56,7 @@ internal sealed class ClientOutput : PipeWriter, IDuplexPipe, IEvictable
 
     /// <summary>Inserts a new instance between a new connection and Kestrel.</summary>
     /// <returns>The connection's permit, or null if the client has too many connections. Dispose of the permit when the connection ends.</returns>
-    public static IDisposable? Attach(ConnectionContext connection, SlowClientLimiter slowClients, ClientLimits limits, RecentClients recent)
+    public static IDisposable? Attach(ConnectionContext connection, SlowClientLimiter slowClients, ClientLimits limits, ActiveClientCounter recent)
     {
         ClientId client = ClientId.OfAddress((connection.RemoteEndPoint as IPEndPoint)?.Address);
         ClientMeter? meter = limits.CountsBytes ? new ClientMeter(limits, client) : null;
@@ -70,7 +70,7 @@ internal sealed class ClientOutput : PipeWriter, IDuplexPipe, IEvictable
     /// <remarks>The connection is aborted on the thread pool, because Kestrel holds a lock while it flushes.</remarks>
     public void Evict() => ThreadPool.UnsafeQueueUserWorkItem(static connection => connection.Abort(), _connection, preferLocal: false);
 
-    /// <summary>Lowers the connection's stall timeout to <see cref="ClientSockets.ShortStallTimeout"/>. Not thread-safe.</summary>
+    /// <summary>Lowers the connection's stall timeout to <see cref="ClientSocketOptions.ShortStallTimeout"/>. Not thread-safe.</summary>
     public void ShortenTimeout()
     {
         if (_hasShortTimeout || _connection.Features.Get<IConnectionSocketFeature>() is not { } feature)
@@ -81,7 +81,7 @@ internal sealed class ClientOutput : PipeWriter, IDuplexPipe, IEvictable
         _hasShortTimeout = true;
         try
         {
-            ClientSockets.SetStallTimeout(feature.Socket, ClientSockets.ShortStallTimeout);
+            ClientSocketOptions.SetStallTimeout(feature.Socket, ClientSocketOptions.ShortStallTimeout);
         }
         catch (Exception e) when (e is SocketException or ObjectDisposedException)
         {

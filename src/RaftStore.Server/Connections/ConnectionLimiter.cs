@@ -15,7 +15,7 @@ internal sealed class ConnectionLimiter(int limit, string source, ILogger log)
     private const int MinIdleMs = 1000;
 
     private readonly Lock _gate = new();
-    private readonly Dictionary<IPAddress, HashSet<Slot>> _byAddress = [];
+    private readonly Dictionary<IPAddress, HashSet<ConnectionSlot>> _byAddress = [];
     private readonly LogThrottle _warnings = new(intervalMs: 10_000);
     private long _closedCount;
 
@@ -32,13 +32,13 @@ internal sealed class ConnectionLimiter(int limit, string source, ILogger log)
     /// <returns>Null if the connection is refused.</returns>
     public IDisposable? TryAcquire(ConnectionContext connection, IPAddress address)
     {
-        Slot? replaced = null;
-        Slot slot = new(this, address, connection);
+        ConnectionSlot? replaced = null;
+        ConnectionSlot slot = new(this, address, connection);
         lock (_gate)
         {
             if (Count == limit)
             {
-                (IPAddress greediest, HashSet<Slot> slots) = _byAddress.MaxBy(held => held.Value.Count);
+                (IPAddress greediest, HashSet<ConnectionSlot> slots) = _byAddress.MaxBy(held => held.Value.Count);
                 NoteLimit(source, limit, greediest, slots.Count);
                 replaced = slots.MinBy(held => (held.IsBusy, held.UsedMs))!;
                 bool isFair = slots.Count > (_byAddress.GetValueOrDefault(address)?.Count ?? 0) + 1;
@@ -70,11 +70,11 @@ internal sealed class ConnectionLimiter(int limit, string source, ILogger log)
         }
     }
 
-    private void Release(Slot slot)
+    private void Release(ConnectionSlot slot)
     {
         lock (_gate)
         {
-            if (_byAddress.TryGetValue(slot.Address, out HashSet<Slot>? slots) && slots.Remove(slot))
+            if (_byAddress.TryGetValue(slot.Address, out HashSet<ConnectionSlot>? slots) && slots.Remove(slot))
             {
                 Count--;
                 if (slots.Count == 0)
@@ -86,16 +86,16 @@ internal sealed class ConnectionLimiter(int limit, string source, ILogger log)
     }
 
     /// <summary>Marks a request's connection as busy until this struct is disposed of.</summary>
-    internal readonly struct Usage : IDisposable
+    internal readonly struct BusyScope : IDisposable
     {
-        private readonly Slot? _slot;
+        private readonly ConnectionSlot? _slot;
 
-        public Usage(HttpContext context) => (_slot = context.Features.Get<Slot>())?.CountRequests(1);
+        public BusyScope(HttpContext context) => (_slot = context.Features.Get<ConnectionSlot>())?.CountRequests(1);
 
         public void Dispose() => _slot?.CountRequests(-1);
     }
 
-    private sealed class Slot(ConnectionLimiter limiter, IPAddress address, ConnectionContext connection) : IDisposable
+    private sealed class ConnectionSlot(ConnectionLimiter limiter, IPAddress address, ConnectionContext connection) : IDisposable
     {
         // The reference is weak, because ConnectionPermits relies on abandoned connections being garbage-collected.
         private readonly WeakReference<ConnectionContext> _connection = new(connection);

@@ -9,7 +9,7 @@ namespace RaftStore.Server.Connections;
 /// first bytes. If they are HTTP/2, it sets the connection features that TLS would have set.</summary>
 internal static class Http2Detection
 {
-    private static readonly Http2OverTls Http2 = new();
+    private static readonly FakeAlpnFeature Http2 = new();
 
     /// <summary>The first bytes of every HTTP/2 connection. No HTTP/1.1 request begins with these bytes.</summary>
     private static ReadOnlySpan<byte> Preface => "PRI "u8;
@@ -25,7 +25,7 @@ internal static class Http2Detection
             bool? isHttp2 = read.IsCompleted || read.Buffer.Length >= Preface.Length ? StartsWithPreface(read.Buffer) : null;
             if (isHttp2 == false)
             {
-                Http10Requests.AllowMissingLength(read.Buffer.First);
+                Http10Compatibility.AllowMissingLength(read.Buffer.First);
             }
 
             input.AdvanceTo(read.Buffer.Start, isHttp2 is null ? read.Buffer.End : read.Buffer.Start);
@@ -47,7 +47,7 @@ internal static class Http2Detection
         => connection.Features.Get<ITlsApplicationProtocolFeature>() is { } chosen && chosen.ApplicationProtocol.Span.SequenceEqual("h2"u8);
 
     /// <summary>Whether a request really came over TLS. Plaintext HTTP/2 only pretends to use TLS.</summary>
-    public static bool IsTls(HttpContext context) => context.Features.Get<ITlsConnectionFeature>() is not (null or Http2OverTls);
+    public static bool IsTls(HttpContext context) => context.Features.Get<ITlsConnectionFeature>() is not (null or FakeAlpnFeature);
 
     private static async ValueTask<ReadResult> ReadAsync(ConnectionContext connection, TimeSpan timeout)
     {
@@ -62,7 +62,7 @@ internal static class Http2Detection
         return reader.IsNext(Preface);
     }
 
-    private sealed class Http2OverTls : ITlsApplicationProtocolFeature, ITlsConnectionFeature
+    private sealed class FakeAlpnFeature : ITlsApplicationProtocolFeature, ITlsConnectionFeature
     {
         public ReadOnlyMemory<byte> ApplicationProtocol { get; } = "h2"u8.ToArray();
 

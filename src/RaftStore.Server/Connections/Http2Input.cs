@@ -34,7 +34,7 @@ internal sealed class Http2Input(ConnectionContext connection, IDuplexPipe trans
             FrameBudget budget = new(maxStreams);
             connection.Transport = new Http2Input(connection, connection.Transport, connection.Features.GetRequiredFeature<ClientOutput>(), budget, log);
             connection.Features.Set(budget);
-            connection.Features.Set(new LongRunningRequests(maxStreams));
+            connection.Features.Set(new LongRunningLimiter(maxStreams));
         }
     }
 

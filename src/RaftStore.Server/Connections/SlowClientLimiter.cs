@@ -10,7 +10,7 @@ internal sealed class SlowClientLimiter(int maxPermits)
     /// <summary>The most memory that a slow connection holds: Kestrel's 64 KiB buffer, 64 KiB for the next write, the read-ahead, and other overhead.</summary>
     private const int PermitBytes = 160 << 10;
 
-    /// <summary>While there are more slow connections than this, all of them get <see cref="ClientSockets.ShortStallTimeout"/>.</summary>
+    /// <summary>While there are more slow connections than this, all of them get <see cref="ClientSocketOptions.ShortStallTimeout"/>.</summary>
     private const int MaxWithLongTimeout = 16;
 
     private readonly Lock _gate = new();

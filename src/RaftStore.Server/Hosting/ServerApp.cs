@@ -53,7 +53,7 @@ internal static class ServerApp
         builder.WebHost.ConfigureKestrel(kestrel => ConfigureKestrel(kestrel, settings));
         builder.Services.Configure<SocketTransportOptions>(sockets =>
         {
-            sockets.CreateBoundListenSocket = ClientSockets.Listen;
+            sockets.CreateBoundListenSocket = ClientSocketOptions.Listen;
             sockets.MaxReadBufferSize = ReadAheadBytesFor(settings.MaxMemoryBytes);
 
             // Requests run on the thread that completes the socket operation. That is safe in any host, because no handler blocks.
@@ -77,8 +77,8 @@ internal static class ServerApp
     private static void AddServices(IServiceCollection services, ServerSettings settings, ILoggerFactory loggers)
     {
         services.AddSingleton<ClientLimits>();
-        services.AddSingleton<Permissions>();
-        services.AddSingleton<Passwords>();
+        services.AddSingleton<Authorizer>();
+        services.AddSingleton<PasswordHashing>();
         services.AddSingleton<Authenticator>();
         services.AddSingleton<NodeQuota>();
         services.AddSingleton<NodeService>();

@@ -9,8 +9,8 @@ namespace RaftStore.Server.Middleware;
 /// <summary>Authenticates the caller, applies their rate limit, checks the endpoint's permission, and opens the request's entry in the audit log.</summary>
 /// <param name="log">Null without <c>--audit-log</c>.</param>
 internal sealed class AccessControlMiddleware(
-    RequestDelegate next, RequestAuthenticator authenticator, Permissions permissions, ClientLimits limits, UnauthenticatedStreamLimiter streams,
-    AuditLog? log = null) : CheckMiddleware(next)
+    RequestDelegate next, RequestAuthenticator authenticator, Authorizer permissions, ClientLimits limits, UnauthenticatedStreamLimiter streams,
+    AuditLog? log = null) : GuardMiddleware(next)
 {
     /// <inheritdoc/>
     protected override async ValueTask<Problem?> CheckAsync(HttpContext context, ApiRequest request)
@@ -79,7 +79,7 @@ internal sealed class AccessControlMiddleware(
 }
 
 /// <summary>Closes the connection if an unauthenticated client opens HTTP/2 streams too fast. Rejecting the streams would not free their memory.</summary>
-internal sealed class UnauthenticatedStreamLimiter(Permissions permissions, ClientLimits limits)
+internal sealed class UnauthenticatedStreamLimiter(Authorizer permissions, ClientLimits limits)
 {
     /// <summary>Counts an unauthenticated request. Does nothing while authentication is disabled.</summary>
     public void Count(HttpContext context)

@@ -3,7 +3,7 @@ using System.Buffers.Text;
 namespace RaftStore.Server.Middleware;
 
 /// <summary>The result of decoding part of a request target.</summary>
-internal enum KeyDecoding
+internal enum KeyDecodeResult
 {
     /// <summary>Success.</summary>
     Done,
@@ -27,7 +27,7 @@ internal static class KeyCodec
     /// <param name="text">ASCII text. The server checks that every request target is ASCII.</param>
     /// <param name="plusIsSpace">True in a query, false in a path.</param>
     /// <param name="length">Bytes written.</param>
-    public static KeyDecoding DecodePercent(ReadOnlySpan<char> text, bool plusIsSpace, Span<byte> target, out int length)
+    public static KeyDecodeResult DecodePercent(ReadOnlySpan<char> text, bool plusIsSpace, Span<byte> target, out int length)
     {
         length = 0;
         int i = 0;
@@ -35,7 +35,7 @@ internal static class KeyCodec
         {
             if (length == target.Length)
             {
-                return KeyDecoding.TooLong;
+                return KeyDecodeResult.TooLong;
             }
 
             char symbol = text[i++];
@@ -43,7 +43,7 @@ internal static class KeyCodec
             {
                 if (i + 2 > text.Length || !char.IsAsciiHexDigit(text[i]) || !char.IsAsciiHexDigit(text[i + 1]))
                 {
-                    return KeyDecoding.BadPercent;
+                    return KeyDecodeResult.BadPercent;
                 }
 
                 target[length++] = (byte)((HexValue(text[i]) << 4) | HexValue(text[i + 1]));
@@ -55,11 +55,11 @@ internal static class KeyCodec
             }
         }
 
-        return KeyDecoding.Done;
+        return KeyDecodeResult.Done;
     }
 
     /// <summary>Decodes base64url (RFC 4648 §5), with or without padding; the padding may be percent-encoded.</summary>
-    public static KeyDecoding DecodeBase64(ReadOnlySpan<char> text, Span<byte> target, out int length)
+    public static KeyDecodeResult DecodeBase64(ReadOnlySpan<char> text, Span<byte> target, out int length)
     {
         length = 0;
         char[]? rented = null;
@@ -70,20 +70,20 @@ internal static class KeyCodec
             if (kept < 0)
             {
                 ArrayPool<char>.Shared.Return(rented);
-                return KeyDecoding.BadBase64;
+                return KeyDecodeResult.BadBase64;
             }
 
             text = rented.AsSpan(0, kept);
         }
 
         // Check the alphabet first: the framework's decoder skips white space instead of rejecting it.
-        KeyDecoding decoding = text.ContainsAnyExcept(Base64Alphabet)
-            ? KeyDecoding.BadBase64
+        KeyDecodeResult decoding = text.ContainsAnyExcept(Base64Alphabet)
+            ? KeyDecodeResult.BadBase64
             : Base64Url.DecodeFromChars(text, target, out _, out length) switch
             {
-                OperationStatus.Done => KeyDecoding.Done,
-                OperationStatus.DestinationTooSmall => KeyDecoding.TooLong,
-                _ => KeyDecoding.BadBase64,
+                OperationStatus.Done => KeyDecodeResult.Done,
+                OperationStatus.DestinationTooSmall => KeyDecodeResult.TooLong,
+                _ => KeyDecodeResult.BadBase64,
             };
         if (rented is not null)
         {

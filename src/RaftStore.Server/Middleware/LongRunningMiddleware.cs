@@ -2,14 +2,14 @@ using RaftStore.Server.Connections;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Applies an HTTP/2 connection's limit of <see cref="LongRunningRequests"/>.</summary>
+/// <summary>Applies an HTTP/2 connection's limit of <see cref="LongRunningLimiter"/>.</summary>
 internal sealed class LongRunningMiddleware(RequestDelegate next)
 {
     /// <summary>Counts the request while it runs, if its endpoint is long-running.</summary>
-    public Task InvokeAsync(HttpContext context) => ApiRequest.Of(context).Policy.IsLongRunning && context.Features.Get<LongRunningRequests>() is { } requests
+    public Task InvokeAsync(HttpContext context) => ApiRequest.Of(context).Policy.IsLongRunning && context.Features.Get<LongRunningLimiter>() is { } requests
         ? CountAsync(context, requests) : next(context);
 
-    private async Task CountAsync(HttpContext context, LongRunningRequests requests)
+    private async Task CountAsync(HttpContext context, LongRunningLimiter requests)
     {
         try
         {

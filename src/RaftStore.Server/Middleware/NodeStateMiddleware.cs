@@ -1,7 +1,7 @@
 namespace RaftStore.Server.Middleware;
 
 /// <summary>Responds with 503 unless the node is in the endpoint's <see cref="RequiredNodeState"/>.</summary>
-internal sealed class NodeStateMiddleware(RequestDelegate next, NodeService node, ServerSettings settings) : CheckMiddleware(next)
+internal sealed class NodeStateMiddleware(RequestDelegate next, NodeService node, ServerSettings settings) : GuardMiddleware(next)
 {
     private const int PollIntervalMs = 10;
 
@@ -34,10 +34,10 @@ internal sealed class NodeStateMiddleware(RequestDelegate next, NodeService node
         bool isStopping = policy.NodeState >= RequiredNodeState.Running && node.Stopping.IsCancellationRequested;
         return (node.StatusOrNull, policy.NodeState) switch
         {
-            (null, _) => isStopping ? Outcomes.ShuttingDown() : new Problem(ProblemType.Forming, node.PhaseDetail),
-            ({ Divergence: not null }, RequiredNodeState.Serving) => Outcomes.Diverged(),
-            ({ Loading: not null }, RequiredNodeState.Serving) => Outcomes.Loading(),
-            _ => isStopping && !policy.IsEtcd ? Outcomes.ShuttingDown() : null,
+            (null, _) => isStopping ? OutcomeMapper.ShuttingDown() : new Problem(ProblemType.Forming, node.PhaseDetail),
+            ({ Divergence: not null }, RequiredNodeState.Serving) => OutcomeMapper.Diverged(),
+            ({ Loading: not null }, RequiredNodeState.Serving) => OutcomeMapper.Loading(),
+            _ => isStopping && !policy.IsEtcd ? OutcomeMapper.ShuttingDown() : null,
         };
     }
 }

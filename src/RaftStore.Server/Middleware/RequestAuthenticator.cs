@@ -5,7 +5,7 @@ using Microsoft.Extensions.Primitives;
 namespace RaftStore.Server.Middleware;
 
 /// <summary>Reads the credentials of an HTTP or gRPC request, and passes them to the <see cref="Authenticator"/>.</summary>
-internal sealed class RequestAuthenticator(Authenticator authenticator, Permissions permissions, ServerSettings settings)
+internal sealed class RequestAuthenticator(Authenticator authenticator, Authorizer permissions, ServerSettings settings)
 {
     /// <summary>Marks a request that a member forwards for a caller. The member's certificate then grants no permissions.</summary>
     public const string ProxiedHeader = "RaftStore-Proxied";

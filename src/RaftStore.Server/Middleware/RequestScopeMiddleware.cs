@@ -19,7 +19,7 @@ internal sealed class RequestScopeMiddleware(RequestDelegate next, NodeService n
     {
         long started = Stopwatch.GetTimestamp();
         ApiRequest request = ApiRequest.Of(context);
-        using ConnectionLimiter.Usage usage = new(context);
+        using ConnectionLimiter.BusyScope usage = new(context);
         using Activity? activity = telemetry.Begin(context, request);
         try
         {
@@ -68,9 +68,9 @@ internal sealed class RequestScopeMiddleware(RequestDelegate next, NodeService n
         switch (exception)
         {
             case AccessDeniedException denied:
-                return Permissions.Refuse(denied.IsAuthenticated);
+                return Authorizer.Refuse(denied.IsAuthenticated);
             case RevisionCompactedException compacted:
-                return Outcomes.Of(compacted);
+                return OutcomeMapper.Of(compacted);
             case BadHttpRequestException { StatusCode: StatusCodes.Status408RequestTimeout }:
                 return new Problem(ProblemType.RequestTimeout, exception.Message);
             case BadHttpRequestException { StatusCode: StatusCodes.Status413PayloadTooLarge }:

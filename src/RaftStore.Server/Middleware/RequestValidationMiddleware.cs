@@ -5,7 +5,7 @@ namespace RaftStore.Server.Middleware;
 
 /// <summary>Rejects requests that have a wrong host or cluster id, ambiguous framing, dot segments, or an unsupported method.</summary>
 internal sealed class RequestValidationMiddleware(RequestDelegate next, ServerSettings settings, CommonHeaders common, UnauthenticatedStreamLimiter streams)
-    : CheckMiddleware(next)
+    : GuardMiddleware(next)
 {
     private readonly HostFilter _hosts = new(settings);
 

@@ -3,7 +3,7 @@ using Microsoft.Extensions.Primitives;
 namespace RaftStore.Server.Middleware;
 
 /// <summary>Parses the idempotency and fencing headers of a write into <see cref="ApiRequest.Guard"/>.</summary>
-internal sealed class WriteGuardMiddleware(RequestDelegate next) : CheckMiddleware(next)
+internal sealed class WriteGuardMiddleware(RequestDelegate next) : GuardMiddleware(next)
 {
     /// <summary>The header with the idempotency key.</summary>
     public const string KeyHeader = "Idempotency-Key";

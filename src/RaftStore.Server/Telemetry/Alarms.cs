@@ -10,7 +10,7 @@ internal static class Alarms
     public static IEnumerable<AlarmType> Of(NodeService node)
     {
         // The rejection of one oversized value does not mean that the store is full.
-        if (node.View is { } view && (view.Limits.IsReadOnly || (view.IsFull && QuotaUse.Of(view, ownBytes: 0).IsNearlyFull)))
+        if (node.View is { } view && (view.Limits.IsReadOnly || (view.IsFull && QuotaUsage.Of(view, ownBytes: 0).IsNearlyFull)))
         {
             yield return AlarmType.Nospace;
         }

@@ -12,8 +12,8 @@ internal sealed class PrometheusExporter : IDisposable
     public const string MediaType = "text/plain; version=0.0.4; charset=utf-8";
 
     private readonly MeterListener _listener = new();
-    private readonly ConcurrentQueue<Family> _families = new();
-    private readonly ConcurrentQueue<Alias> _aliases = new();
+    private readonly ConcurrentQueue<MetricFamily> _families = new();
+    private readonly ConcurrentQueue<MetricAlias> _aliases = new();
     private readonly Lock _scrape = new();
 
     /// <summary>Starts listening to the meter. Instrument names become Prometheus metric names, and tags become labels.</summary>
@@ -23,13 +23,13 @@ internal sealed class PrometheusExporter : IDisposable
         {
             if (instrument.Meter == meter)
             {
-                Family family = new(instrument);
+                MetricFamily family = new(instrument);
                 _families.Enqueue(family);
                 listener.EnableMeasurementEvents(instrument, family);
             }
         };
-        _listener.SetMeasurementEventCallback<long>(static (_, value, tags, family) => ((Family)family!).Record(value, tags));
-        _listener.SetMeasurementEventCallback<double>(static (_, value, tags, family) => ((Family)family!).Record(value, tags));
+        _listener.SetMeasurementEventCallback<long>(static (_, value, tags, family) => ((MetricFamily)family!).Record(value, tags));
+        _listener.SetMeasurementEventCallback<double>(static (_, value, tags, family) => ((MetricFamily)family!).Record(value, tags));
         _listener.Start();
     }
 
@@ -37,19 +37,19 @@ internal sealed class PrometheusExporter : IDisposable
     /// <param name="relabel">Maps the labels of a series to those of its copy. Different series must stay different.</param>
     /// <exception cref="InvalidOperationException">The meter has no instrument named <paramref name="original"/>.</exception>
     public void AddAlias(string name, string original, Func<Tag[], Tag[]> relabel) =>
-        _aliases.Enqueue(new Alias(name, _families.Single(family => family.Name == original), relabel));
+        _aliases.Enqueue(new MetricAlias(name, _families.Single(family => family.Name == original), relabel));
 
     /// <summary>Reads all instruments, and writes them in the order of their names. The aliases follow.</summary>
     public string Scrape()
     {
         lock (_scrape)
         {
-            Family[] families = [.. _families.OrderBy(family => family.Name, StringComparer.Ordinal)];
+            MetricFamily[] families = [.. _families.OrderBy(family => family.Name, StringComparer.Ordinal)];
             Array.ForEach(families, family => family.ForgetObservations());
             _listener.RecordObservableInstruments();
             StringBuilder text = new(16 << 10);
             Array.ForEach(families, family => family.Write(text));
-            foreach (Alias alias in _aliases)
+            foreach (MetricAlias alias in _aliases)
             {
                 alias.Original.Write(text, alias);
             }
@@ -61,13 +61,13 @@ internal sealed class PrometheusExporter : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _listener.Dispose();
 
-    private sealed record Alias(string Name, Family Original, Func<Tag[], Tag[]> Relabel);
+    private sealed record MetricAlias(string Name, MetricFamily Original, Func<Tag[], Tag[]> Relabel);
 
     /// <summary>The series of one instrument, by their tags.</summary>
-    private sealed class Family(Instrument instrument)
+    private sealed class MetricFamily(Instrument instrument)
     {
-        private readonly ConcurrentDictionary<Tag[], Series>.AlternateLookup<ReadOnlySpan<Tag>> _series =
-            new ConcurrentDictionary<Tag[], Series>(new TagsComparer()).GetAlternateLookup<ReadOnlySpan<Tag>>();
+        private readonly ConcurrentDictionary<Tag[], MetricSeries>.AlternateLookup<ReadOnlySpan<Tag>> _series =
+            new ConcurrentDictionary<Tag[], MetricSeries>(new TagsComparer()).GetAlternateLookup<ReadOnlySpan<Tag>>();
 
         private readonly double[] _bounds = instrument is Histogram<double> histogram
             ? [.. histogram.Advice?.HistogramBucketBoundaries ?? [], double.PositiveInfinity] : [];
@@ -93,9 +93,9 @@ internal sealed class PrometheusExporter : IDisposable
 
         public void Record(double value, ReadOnlySpan<Tag> tags)
         {
-            if (!_series.TryGetValue(tags, out Series? series))
+            if (!_series.TryGetValue(tags, out MetricSeries? series))
             {
-                series = _series.Dictionary.GetOrAdd(tags.ToArray(), new Series(_bounds.Length));
+                series = _series.Dictionary.GetOrAdd(tags.ToArray(), new MetricSeries(_bounds.Length));
             }
 
             int bucket = Array.BinarySearch(_bounds, value);
@@ -109,7 +109,7 @@ internal sealed class PrometheusExporter : IDisposable
             }
         }
 
-        public void Write(StringBuilder text, Alias? alias = null)
+        public void Write(StringBuilder text, MetricAlias? alias = null)
         {
             (string name, string? help) = alias is null ? (Name, instrument.Description) : (alias.Name, $"Another name for `{Name}`.");
             text.Append(CultureInfo.InvariantCulture, $"# HELP {name} {help}\n# TYPE {name} {_type}\n");
@@ -118,7 +118,7 @@ internal sealed class PrometheusExporter : IDisposable
                 WriteSample(text, name, [], 0);
             }
 
-            foreach ((Tag[] own, Series series) in _series.Dictionary.OrderBy(pair => Labels(pair.Key), StringComparer.Ordinal))
+            foreach ((Tag[] own, MetricSeries series) in _series.Dictionary.OrderBy(pair => Labels(pair.Key), StringComparer.Ordinal))
             {
                 Tag[] tags = alias?.Relabel(own) ?? own;
                 double sum;
@@ -151,7 +151,7 @@ internal sealed class PrometheusExporter : IDisposable
             text.Append(CultureInfo.InvariantCulture, $"{name}{Labels(tags)} {value:R}\n");
     }
 
-    private sealed class Series(int bucketCount)
+    private sealed class MetricSeries(int bucketCount)
     {
         public double Sum { get; set; }
 

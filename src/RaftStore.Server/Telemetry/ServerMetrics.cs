@@ -152,7 +152,7 @@ internal sealed class ServerMetrics(
         Add("dotnet_threadpool_queue_length", "Work items waiting for a pool thread.", () => ThreadPool.PendingWorkItemCount);
     }
 
-    private QuotaUse? Quota() => node.View is { } view ? QuotaUse.Of(view, settings.QuotaBytes) : null;
+    private QuotaUsage? Quota() => node.View is { } view ? QuotaUsage.Of(view, settings.QuotaBytes) : null;
 
     private MemoryUsage? Memory() => node.IsStarted ? memory.Measure(bodies.ArrivingBytes) : null;
 

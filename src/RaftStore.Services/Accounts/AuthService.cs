@@ -19,7 +19,7 @@ internal readonly record struct AuthDecision(AuthChange? Change, Problem? Proble
 internal sealed record NewToken(string Token, long ExpiresMs);
 
 /// <summary>Shows and changes users, roles and tokens, for every API.</summary>
-internal sealed class AuthService(KvService store, Permissions permissions, Passwords passwords, Authenticator authenticator, ServerSettings settings)
+internal sealed class AuthService(KvService store, Authorizer permissions, PasswordHashing passwords, Authenticator authenticator, ServerSettings settings)
 {
     /// <summary>True if permissions are checked, as far as this node knows.</summary>
     public bool IsEnabled => permissions.Rules is { IsEnabled: true };
@@ -178,10 +178,10 @@ internal sealed class AuthService(KvService store, Permissions permissions, Pass
     {
         if (rules.FindUser(name) is { Secret.Length: > 0 } user && user.Number == call.Caller.Account && roles?.SequenceEqual(user.Roles) != false)
         {
-            return call.Caller.HasOldPassword(rules) ? Permissions.LoginEnded() : null;
+            return call.Caller.HasOldPassword(rules) ? Authorizer.LoginEnded() : null;
         }
 
-        return Permissions.Check(call with { Permission = RequiredPermission.Auth }, rules);
+        return Authorizer.Check(call with { Permission = RequiredPermission.Auth }, rules);
     }
 
     private static AuthAccount NewAccount(AuthView rules, string name, bool isToken) =>

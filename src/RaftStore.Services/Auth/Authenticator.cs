@@ -9,7 +9,7 @@ using RaftStore.Services.Errors;
 namespace RaftStore.Services.Auth;
 
 /// <summary>Authenticates callers: by a token, by a user name and password, or by a client certificate.</summary>
-internal sealed class Authenticator(NodeHost host, Permissions permissions, Passwords passwords, ServerSettings settings)
+internal sealed class Authenticator(NodeHost host, Authorizer permissions, PasswordHashing passwords, ServerSettings settings)
 {
     private const string CommonNameOid = "2.5.4.3";
     private const string Bearer = "Bearer ";
@@ -107,14 +107,14 @@ internal sealed class Authenticator(NodeHost host, Permissions permissions, Pass
         Problem? unsure = null;
         if (account is null)
         {
-            unsure = Outcomes.BeforeWrite(await replica.ConfirmReadAsync(host.Clock.NowMs + settings.RequestTimeoutMs));
+            unsure = OutcomeMapper.BeforeWrite(await replica.ConfirmReadAsync(host.Clock.NowMs + settings.RequestTimeoutMs));
             rules = permissions.Rules;
             account = Find(hash, out expiresMs);
         }
 
         if (account is null || rules is null)
         {
-            return (anonymous, rules is not { IsEnabled: true } ? null : unsure ?? Permissions.LoginEnded());
+            return (anonymous, rules is not { IsEnabled: true } ? null : unsure ?? Authorizer.LoginEnded());
         }
 
         if (_known.Count >= MaxKnown)

@@ -36,7 +36,7 @@ internal sealed class BackupScheduler
     private readonly ILogger _log;
     private readonly BackupArchive _archive;
     private readonly BackupWriter _writer;
-    private readonly Job _list, _changes, _backup, _prune;
+    private readonly BackupJob _list, _changes, _backup, _prune;
     private readonly CancellationTokenSource _stopping = new(), _aborted = new();
     private readonly AutoResetEvent _wake = new(initialState: false);
     private volatile TaskCompletionSource? _stopped;
@@ -67,10 +67,10 @@ internal sealed class BackupScheduler
         }
 
         _writer = new BackupWriter(host, settings, _archive, _log, _stopping.Token);
-        _list = new Job("list", PollMs, () => NowMs >= _listedMs + PollMs, Refresh);
-        _changes = new Job("archive changes to", PollMs, AreChangesDue, WriteChanges);
-        _backup = new Job("back up to", Math.Min(settings.BackupIntervalMs, 300_000), IsBackupDue, WriteBackup);
-        _prune = new Job("delete old backups in", 300_000, () => _justVerified is not null, Prune);
+        _list = new BackupJob("list", PollMs, () => NowMs >= _listedMs + PollMs, Refresh);
+        _changes = new BackupJob("archive changes to", PollMs, AreChangesDue, WriteChanges);
+        _backup = new BackupJob("back up to", Math.Min(settings.BackupIntervalMs, 300_000), IsBackupDue, WriteBackup);
+        _prune = new BackupJob("delete old backups in", 300_000, () => _justVerified is not null, Prune);
     }
 
     /// <inheritdoc cref="BackupWriter.ArchivedRevision"/>
@@ -172,7 +172,7 @@ internal sealed class BackupScheduler
     }
 
     /// <summary>Runs a job if it is due. A failed job keeps its error until it succeeds or is no longer due, and is retried with exponential backoff.</summary>
-    private void Attempt(Job job)
+    private void Attempt(BackupJob job)
     {
         if ((job != _list && _list.Error is not null) || (job.IsDue() && NowMs < job.RetryMs))
         {
@@ -212,7 +212,7 @@ internal sealed class BackupScheduler
         LogChange();
     }
 
-    private void Fail(Job job, Exception failure)
+    private void Fail(BackupJob job, Exception failure)
     {
         _writer.ReleaseChanges();
         _listedMs = NowMs - PollMs;
@@ -303,7 +303,7 @@ internal sealed class BackupScheduler
     private void ArchiveMeanwhile() => Attempt(_changes);
 
     /// <param name="verb">What the job does to the target, for error messages.</param>
-    private sealed class Job(string verb, int maxBackoffMs, Func<bool> isDue, Action run)
+    private sealed class BackupJob(string verb, int maxBackoffMs, Func<bool> isDue, Action run)
     {
         public volatile string? Error;
 

@@ -7,7 +7,7 @@ using RaftStore.Services.Errors;
 namespace RaftStore.Services.Backup;
 
 /// <summary>Captures the state for backups, and limits the number of concurrent backups. Both APIs use this service.</summary>
-internal sealed class BackupService(NodeHost host, Permissions permissions, ServerSettings settings)
+internal sealed class BackupService(NodeHost host, Authorizer permissions, ServerSettings settings)
 {
     /// <summary>How long a backup client may stop reading. The timeout is long, because the client's disk may hang and backup streams are few.</summary>
     public static readonly TimeSpan StallTimeout = TimeSpan.FromMinutes(1);
@@ -47,7 +47,7 @@ internal sealed class BackupService(NodeHost host, Permissions permissions, Serv
     private async ValueTask<Problem?> CaptureAndSendAsync(Replica replica, ServiceCall call, bool isStale, Func<CapturedState, Task> send)
     {
         long deadlineMs = Math.Min(call.DeadlineMs, host.Clock.NowMs + settings.RequestTimeoutMs);
-        if ((isStale ? permissions.CheckCaughtUp() : Outcomes.OfRead(await replica.ConfirmReadAsync(deadlineMs))) is { } refused)
+        if ((isStale ? permissions.CheckCaughtUp() : OutcomeMapper.OfRead(await replica.ConfirmReadAsync(deadlineMs))) is { } refused)
         {
             return refused;
         }
@@ -56,10 +56,11 @@ internal sealed class BackupService(NodeHost host, Permissions permissions, Serv
         if (captured is null)
         {
             NodeStatus status = replica.Status;
-            return status.Divergence is not null ? Outcomes.Diverged() : status.Loading is not null ? Outcomes.Loading() : Outcomes.ShuttingDown();
+            return status.Divergence is not null ? OutcomeMapper.Diverged()
+                : status.Loading is not null ? OutcomeMapper.Loading() : OutcomeMapper.ShuttingDown();
         }
 
-        if (Permissions.Check(call, captured.View.Table<AuthView>()) is { } forbidden)
+        if (Authorizer.Check(call, captured.View.Table<AuthView>()) is { } forbidden)
         {
             return forbidden;
         }

@@ -221,7 +221,7 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
     }
 
     /// <summary>Captures a state with every acknowledged write. Otherwise the backups of an isolated node could displace newer ones.</summary>
-    private CapturedState Capture() => Outcomes.OfRead(Wait(Replica.ConfirmReadAsync(DeadlineMs))) is { } refused
+    private CapturedState Capture() => OutcomeMapper.OfRead(Wait(Replica.ConfirmReadAsync(DeadlineMs))) is { } refused
         ? throw new BackupException(BackupError.Unavailable, refused.Detail.TrimEnd('.'))
         : Wait(Replica.CaptureAsync()) ?? throw new BackupException(BackupError.Unavailable, "this node is quarantined, overloaded or loading a snapshot");
 

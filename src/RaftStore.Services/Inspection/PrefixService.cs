@@ -94,7 +94,7 @@ internal sealed class PrefixService(TimeProvider? time = null) : IDisposable
         // Skip the levels that all keys share, such as Kubernetes' "/registry/".
         ReadOnlySpan<byte> first = First(reader, range)?.Key;
         int shared = first[..first.CommonPrefixLength(First(reader, range, isReverse: true)?.Key)].LastIndexOf((byte)'/') + 1;
-        LargestParts parts = new(Math.Max(shared, range.Start.Length));
+        LargestPrefixTracker parts = new(Math.Max(shared, range.Start.Length));
         RangeCursor cursor = reader.Read(new RangeQuery(range));
         int left = KeysPerSlice;
         while (!cursor.Visit((in KvItemSpan item) => left-- > 0 && parts.Add(item)))
@@ -127,7 +127,7 @@ internal sealed class PrefixService(TimeProvider? time = null) : IDisposable
     private sealed record CachedUsage(byte[] Prefix, PrefixUsage Usage, long Timestamp);
 
     /// <summary>Sums the sizes of sorted keys by subtree. A subtree's keys are adjacent, so only the current and the largest subtrees are kept.</summary>
-    private sealed class LargestParts(int prefixLength)
+    private sealed class LargestPrefixTracker(int prefixLength)
     {
         private readonly PriorityQueue<PrefixNode, long> _largest = new();
         private readonly byte[] _name = new byte[HardLimits.MaxKeyBytes];

@@ -31,7 +31,7 @@ internal readonly record struct SampledClient(string? Name, IPAddress? Address);
 
 /// <summary>Estimated accesses to keys, most frequent first.</summary>
 /// <param name="DurationMs">The time that the counts cover.</param>
-internal sealed record Traffic(
+internal sealed record TrafficEstimate(
     long DurationMs, IReadOnlyList<(SampledKey Item, long Reads, long Writes)> Keys, IReadOnlyList<(SampledClient Item, long Reads, long Writes)> Clients);
 
 /// <summary>Estimates this node's hottest keys and busiest clients. Requests are sampled only while <see cref="Read"/> is called regularly. An idle sampler
@@ -52,8 +52,8 @@ internal sealed class TrafficSampler(TimeProvider? time = null)
 
     private readonly TimeProvider _time = time ?? TimeProvider.System;
     private readonly Lock _gate = new();
-    private volatile Window? _current;
-    private Traffic? _previous;
+    private volatile SamplingWindow? _current;
+    private TrafficEstimate? _previous;
     private long _lastRead;
 
     /// <summary>Decides whether to sample a request.</summary>
@@ -63,14 +63,14 @@ internal sealed class TrafficSampler(TimeProvider? time = null)
             ? Observe(window, new SampledClient(caller.Name, caller.From)) : null;
 
     /// <summary>Returns the last complete window, or the current window if none is complete yet. Also starts or extends sampling.</summary>
-    public Traffic Read()
+    public TrafficEstimate Read()
     {
         lock (_gate)
         {
             long now = _time.GetTimestamp();
             if (_current is not { } window || _time.GetElapsedTime(_lastRead, now) > IdleTimeout)
             {
-                (_current, _previous) = (window = new Window(now, stride: 1), null);
+                (_current, _previous) = (window = new SamplingWindow(now, stride: 1), null);
             }
 
             _lastRead = now;
@@ -78,14 +78,14 @@ internal sealed class TrafficSampler(TimeProvider? time = null)
             if (age >= WindowLength)
             {
                 _previous = window.Summarize(age);
-                _current = new Window(now, 1 + (int)(window.Requests * window.Stride / age.TotalSeconds / MaxSamplesPerSecond));
+                _current = new SamplingWindow(now, 1 + (int)(window.Requests * window.Stride / age.TotalSeconds / MaxSamplesPerSecond));
             }
 
             return _previous ?? window.Summarize(age);
         }
     }
 
-    private Action<KeyRange, KeyAccess>? Observe(Window window, SampledClient client)
+    private Action<KeyRange, KeyAccess>? Observe(SamplingWindow window, SampledClient client)
     {
         lock (_gate)
         {
@@ -116,7 +116,7 @@ internal sealed class TrafficSampler(TimeProvider? time = null)
     }
 
     /// <param name="stride">One in this many requests is sampled.</param>
-    private sealed class Window(long started, int stride)
+    private sealed class SamplingWindow(long started, int stride)
     {
         public long Started => started;
 
@@ -129,7 +129,7 @@ internal sealed class TrafficSampler(TimeProvider? time = null)
 
         public HeavyHitters<(SampledClient, bool)> Clients { get; } = new(Counters);
 
-        public Traffic Summarize(TimeSpan age) => new((long)age.TotalMilliseconds, Rank(Keys), Rank(Clients));
+        public TrafficEstimate Summarize(TimeSpan age) => new((long)age.TotalMilliseconds, Rank(Keys), Rank(Clients));
 
         /// <summary>Estimates the totals from the samples. Items with a single sample are omitted as noise, unless every request was sampled.</summary>
         private (T, long, long)[] Rank<T>(HeavyHitters<(T Item, bool IsWrite)> hitters)

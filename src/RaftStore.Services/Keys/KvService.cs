@@ -13,7 +13,7 @@ namespace RaftStore.Services.Keys;
 
 /// <summary>Serves reads and writes for every API, and enforces permissions, limits, consistency and timeouts. An API only parses the request, calls this
 /// service from any thread, and writes the response. The node must be bootstrapped.</summary>
-internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuota quota, TrafficSampler traffic, ServerSettings settings)
+internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota quota, TrafficSampler traffic, ServerSettings settings)
 {
     /// <summary>The transaction size that is always allowed, in bytes.</summary>
     private const int TransactionBytes = 4 << 20;
@@ -42,7 +42,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
 
     /// <summary>Waits until this node has caught up as far as the read requires, and returns the state to read from.</summary>
     /// <param name="resumeOn">The thread on which the caller continues.</param>
-    public PendingRead ReadAsync(ServiceCall call, ReadConstraints constraints, ResumeOn resumeOn = ResumeOn.ThreadPool)
+    public PendingRead ReadAsync(ServiceCall call, ReadConstraints constraints, ContinuationThread resumeOn = ContinuationThread.ThreadPool)
         => new(this, call, constraints, WaitForConsistencyAsync(call, constraints, resumeOn));
 
     /// <summary>Completes a read once the catch-up wait is over, and returns the state to read from.</summary>
@@ -58,12 +58,12 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
         return refusal == RefusalReason.TimedOut && constraints.MinRevision > revision
             ? ReadOutcome.Refused(new Problem(ProblemType.Timeout,
                 $"This node did not reach revision {constraints.MinRevision} in time; it is at {revision}. Ask another node, or try again."))
-            : Outcomes.OfRead(refusal) is { } refused ? ReadOutcome.Refused(refused) : TakeView(call, constraints);
+            : OutcomeMapper.OfRead(refusal) is { } refused ? ReadOutcome.Refused(refused) : TakeView(call, constraints);
     }
 
     /// <summary>False if the caller has lost the permission to read a range, for example during a long response.</summary>
     public bool MayStillRead(in ServiceCall call, KeyRange range) => permissions.Rules is not { IsEnabled: true } rules
-        || (Permissions.Check(call, rules) is null && rules.PermissionsOf(call.Caller.Account).MayRead(range));
+        || (Authorizer.Check(call, rules) is null && rules.PermissionsOf(call.Caller.Account).MayRead(range));
 
     /// <summary>Deletes a range, and returns the deleted items. The caller must dispose of the outcome.</summary>
     public async ValueTask<ChangeOutcome> DeleteWithPreviousAsync(ServiceCall call, KeyRange range)
@@ -75,7 +75,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
     /// <summary>Validates and proposes a command, and waits for its outcome.</summary>
     /// <param name="command">The command, including its conditions.</param>
     /// <param name="resumeOn">The thread on which the caller continues.</param>
-    public PendingChange WriteAsync<TCommand>(ServiceCall call, TCommand command, ResumeOn resumeOn = ResumeOn.ThreadPool)
+    public PendingChange WriteAsync<TCommand>(ServiceCall call, TCommand command, ContinuationThread resumeOn = ContinuationThread.ThreadPool)
         where TCommand : IKvCommand, allows ref struct
     {
         return Check(command) is { } refused
@@ -103,7 +103,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
         if (!transaction.OnlyReads || call.Guard?.Lock is not null)
         {
             using KvReader? before = Replica.OpenReader();
-            PendingChange written = new(ProposeAsync(call, command, transaction.ValueBytes > 0, ResumeOn.ThreadPool), audit: call.Audit);
+            PendingChange written = new(ProposeAsync(call, command, transaction.ValueBytes > 0, ContinuationThread.ThreadPool), audit: call.Audit);
             return Noted(WithReader(await written, before));
         }
 
@@ -114,7 +114,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
         }
 
         KvResult result = read.Reader!.Read(transaction);
-        return Noted(WithReader(new ChangeOutcome(result, Outcomes.OfResult(result)), read.Reader));
+        return Noted(WithReader(new ChangeOutcome(result, OutcomeMapper.OfResult(result)), read.Reader));
 
         ChangeOutcome Noted(ChangeOutcome outcome)
         {
@@ -141,7 +141,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
     {
         if (!await WaitForRulesAsync(changes.Select(change => change.Setting.RulesFor(change.Value)).Append(RulesVersion.V1).Max()))
         {
-            return ReadOutcome.Refused(Outcomes.NotSupportedByAll);
+            return ReadOutcome.Refused(OutcomeMapper.NotSupportedByAll);
         }
 
         if ((await WriteAsync(call, new SettingsCommand(changes))).Problem is { } refused)
@@ -168,15 +168,15 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
 
         if (read.View!.Rules < RulesVersion.V2)
         {
-            return new ChangeOutcome(default, Outcomes.NotSupportedByAll);
+            return new ChangeOutcome(default, OutcomeMapper.NotSupportedByAll);
         }
 
         // The command depends on the clock, so a retry cannot be deduplicated. The retry bumps the revision again, which does no harm.
         call = call with { Guard = call.Guard is { Lock: not null } guard ? guard with { OnceKey = null, Acknowledged = 0 } : null };
         long nowMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
-        return HistoryFork.Above(Math.Max(aboveRevision, read.View.Revision), nowMs) is { } revision and <= HistoryFork.MaxRequested
+        return RevisionBump.Above(Math.Max(aboveRevision, read.View.Revision), nowMs) is { } revision and <= RevisionBump.MaxRequested
             ? await WriteAsync(call, new BumpRevisionCommand(revision))
-            : new ChangeOutcome(default, new Problem(ProblemType.InvalidRequest, HistoryFork.TooHigh));
+            : new ChangeOutcome(default, new Problem(ProblemType.InvalidRequest, RevisionBump.TooHigh));
     }
 
     /// <summary>Checks a value's length before the value is received. If the value exceeds this node's copy of the cluster's limit, the node catches up and
@@ -189,7 +189,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
             return null;
         }
 
-        if (valueBytes <= settings.MaxValueBytes && Outcomes.BeforeWrite(await Replica.ConfirmReadAsync(TimeoutMs)) is { } unsure)
+        if (valueBytes <= settings.MaxValueBytes && OutcomeMapper.BeforeWrite(await Replica.ConfirmReadAsync(TimeoutMs)) is { } unsure)
         {
             return unsure;
         }
@@ -208,7 +208,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
         }
 
         return Replica.OpenReader(ReaderKind.Client, before) is { } reader
-            ? outcome with { Reader = reader } : outcome with { Problem = Outcomes.OfResult(outcome.Result.LimitTo(0)) };
+            ? outcome with { Reader = reader } : outcome with { Problem = OutcomeMapper.OfResult(outcome.Result.LimitTo(0)) };
     }
 
     private Problem? Check<TCommand>(in TCommand command)
@@ -221,11 +221,11 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
     }
 
     /// <summary>Proposes a command, unless a member is too old to decode it or this node's quota would be exceeded.</summary>
-    private ValueTask<WriteOutcome> ProposeAsync(in ServiceCall call, ReadOnlyMemory<byte> command, bool hasValues, ResumeOn resumeOn) =>
+    private ValueTask<WriteOutcome> ProposeAsync(in ServiceCall call, ReadOnlyMemory<byte> command, bool hasValues, ContinuationThread resumeOn) =>
         View?.Rules < RulesVersion.Latest ? ProposeIfSupportedAsync(call, command, hasValues) : ProposeWithinQuotaAsync(call, command, hasValues, resumeOn);
 
     private async ValueTask<WriteOutcome> ProposeIfSupportedAsync(ServiceCall call, ReadOnlyMemory<byte> command, bool hasValues) =>
-        await WaitForRulesAsync(KvCommand.RulesFor(command.Span)) ? await ProposeWithinQuotaAsync(call, command, hasValues, ResumeOn.ThreadPool)
+        await WaitForRulesAsync(KvCommand.RulesFor(command.Span)) ? await ProposeWithinQuotaAsync(call, command, hasValues, ContinuationThread.ThreadPool)
             : new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.OldRules, default);
 
     /// <summary>Waits briefly for a rules version. A store without writes waits for the latest version, so that a new cluster gets its defaults.</summary>
@@ -242,15 +242,15 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
     }
 
     /// <summary>Proposes a command, unless the command writes values and would exceed this node's quota.</summary>
-    private ValueTask<WriteOutcome> ProposeWithinQuotaAsync(in ServiceCall call, ReadOnlyMemory<byte> command, bool hasValues, ResumeOn resumeOn) =>
+    private ValueTask<WriteOutcome> ProposeWithinQuotaAsync(in ServiceCall call, ReadOnlyMemory<byte> command, bool hasValues, ContinuationThread resumeOn) =>
         hasValues && quota.IsExceeded(command.Length) && MayPropose(call.Caller, command)
             ? ProposeIfItFitsAsync(call, command) : ProposeAsync(call, command, resumeOn);
 
     private async ValueTask<WriteOutcome> ProposeIfItFitsAsync(ServiceCall call, ReadOnlyMemory<byte> command) => await quota.EnforceAsync(command.Length)
-        ? new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.NodeQuota, default) : await ProposeAsync(call, command, ResumeOn.ThreadPool);
+        ? new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.NodeQuota, default) : await ProposeAsync(call, command, ContinuationThread.ThreadPool);
 
     /// <summary>Proposes a command for a caller. The state machine checks the caller's permissions when it applies the command.</summary>
-    private ValueTask<WriteOutcome> ProposeAsync(in ServiceCall call, ReadOnlyMemory<byte> command, ResumeOn resumeOn)
+    private ValueTask<WriteOutcome> ProposeAsync(in ServiceCall call, ReadOnlyMemory<byte> command, ContinuationThread resumeOn)
     {
         ReadOnlyMemory<byte> guarded = call.Guard?.Around(command) ?? command;
         if (call.Audit is { } audit)
@@ -289,7 +289,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
     /// <summary>A call's deadline, in milliseconds on the node's clock.</summary>
     public long DeadlineOf(in ServiceCall call) => Math.Min(call.DeadlineMs, TimeoutMs + (call.WaitsForLeader ? 2L * settings.MinElectionTimeoutMs : 0));
 
-    private ValueTask<RefusalReason> WaitForConsistencyAsync(in ServiceCall call, in ReadConstraints constraints, ResumeOn resumeOn)
+    private ValueTask<RefusalReason> WaitForConsistencyAsync(in ServiceCall call, in ReadConstraints constraints, ContinuationThread resumeOn)
     {
         return constraints.MinRevision > (View?.Revision ?? 0)
             ? WaitForRevisionAsync(constraints.MinRevision, constraints.IsStale, DeadlineOf(call))
@@ -327,7 +327,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
         {
             AccountPermissions granted = rules.PermissionsOf(call.Caller.Account);
             granted = observer is null ? granted : granted.WithObserver(observer);
-            problem = Permissions.Check(call, rules) ?? problem;
+            problem = Authorizer.Check(call, rules) ?? problem;
             view = view.For(call.Audit?.Telling(granted, view.Revision) ?? granted);
             reader?.Restrict(view);
         }
@@ -354,7 +354,7 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
 
         if (view is null)
         {
-            return Outcomes.Loading();
+            return OutcomeMapper.Loading();
         }
 
         if (constraints.Revision is not { } revision)
@@ -373,13 +373,13 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
 
     private static Problem? CheckPast(KvView view, long revision, bool isStale) => view.ReadabilityOf(revision) switch
     {
-        RevisionReadability.Readable => null,
-        RevisionReadability.Compacted => new Problem(ProblemType.Compacted,
+        RevisionAvailability.Readable => null,
+        RevisionAvailability.Compacted => new Problem(ProblemType.Compacted,
             $"Revision {revision} has been compacted. The oldest one left is {view.CompactedRevision}.")
         {
             StoreRevision = view.Revision,
         },
-        RevisionReadability.Future => new Problem(
+        RevisionAvailability.Future => new Problem(
             ProblemType.FutureRevision,
             isStale
                 ? $"This node is only at revision {view.Revision}. Use min_revision to wait for a later one."
@@ -394,8 +394,8 @@ internal sealed class KvService(NodeHost host, Permissions permissions, NodeQuot
     /// <returns>Null if the list can continue.</returns>
     private static Problem? CheckContinued(KvView view, long revision, bool isStale) => view.ReadabilityOf(revision) switch
     {
-        RevisionReadability.Readable => null,
-        RevisionReadability.Compacted => new Problem(ProblemType.Compacted,
+        RevisionAvailability.Readable => null,
+        RevisionAvailability.Compacted => new Problem(ProblemType.Compacted,
             $"The list was at revision {revision}, but history now begins at {view.CompactedRevision}. Start again without the cursor."),
         _ => isStale
             ? new Problem(ProblemType.NotCaughtUp,

@@ -28,7 +28,7 @@ internal readonly struct PendingChange(ValueTask<WriteOutcome> written, Problem?
             WriteOutcome outcome = written.GetResult();
 #pragma warning restore VSTHRD002
             audit?.NoteRevision(outcome.Result.Revision);
-            return new ChangeOutcome(outcome.Result, refused ?? Outcomes.OfWrite(outcome));
+            return new ChangeOutcome(outcome.Result, refused ?? OutcomeMapper.OfWrite(outcome));
         }
 
         /// <inheritdoc/>

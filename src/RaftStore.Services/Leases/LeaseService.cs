@@ -6,9 +6,9 @@ using RaftStore.Services.Keys;
 namespace RaftStore.Services.Leases;
 
 /// <summary>Renews leases for every API. Grants and revocations are ordinary writes of the <see cref="KvService"/>. Thread-safe.</summary>
-internal sealed class LeaseService(NodeHost host, KvService store, Permissions permissions)
+internal sealed class LeaseService(NodeHost host, KvService store, Authorizer permissions)
 {
-    private readonly LeaseRenewals _renewals =
+    private readonly LeaseRenewalBatcher _renewals =
         new(async ids => await store.WriteAsync(new ServiceCall(Caller.Cluster, RequiredPermission.Authenticated), new RenewLeasesCommand(ids)));
 
     private KvView? View => host.StartedReplica.View;
@@ -19,8 +19,8 @@ internal sealed class LeaseService(NodeHost host, KvService store, Permissions p
         if (permissions.Rules is { IsEnabled: true } && (View is not { } view || CheckRenewal(call.Caller, view, id) is not null))
         {
             // Catch up first: this node may not yet know the lease or a newly granted permission.
-            Problem? refused = Outcomes.BeforeWrite(await host.StartedReplica.ConfirmReadAsync(store.DeadlineOf(call)))
-                ?? (View is { } newest ? CheckRenewal(call.Caller, newest, id) : Outcomes.Loading());
+            Problem? refused = OutcomeMapper.BeforeWrite(await host.StartedReplica.ConfirmReadAsync(store.DeadlineOf(call)))
+                ?? (View is { } newest ? CheckRenewal(call.Caller, newest, id) : OutcomeMapper.Loading());
 
             // A retry with an idempotency key may still get its original result, even though the lease is gone.
             if (refused is not null && (refused.Type != ProblemType.LeaseNotFound || call.Guard is null))
@@ -36,14 +36,14 @@ internal sealed class LeaseService(NodeHost host, KvService store, Permissions p
         }
 
         ChangeOutcome alone = await store.WriteAsync(call, new RenewLeasesCommand([id]));
-        return alone.Problem is null ? new ChangeOutcome(alone.Result.Parts[0], Outcomes.OfResult(alone.Result.Parts[0])) : alone;
+        return alone.Problem is null ? new ChangeOutcome(alone.Result.Parts[0], OutcomeMapper.OfResult(alone.Result.Parts[0])) : alone;
     }
 
     private static Problem? CheckRenewal(in Caller caller, KvView view, long id)
     {
         AccountPermissions granted = caller.PermissionsBy(view.Table<AuthView>());
-        return !granted.IsAuthenticated ? Permissions.LoginEnded()
-            : view.Table<LeasesView>().Find(id) is not { } lease ? Outcomes.OfResult(new KvResult(KvStatus.LeaseNotFound, view.Revision, 0, 0, null))
-            : lease.MayBeControlledBy(caller.Account, granted, view.Table<LocksView>().NameOf(id)) ? null : Permissions.Refuse(isAuthenticated: true);
+        return !granted.IsAuthenticated ? Authorizer.LoginEnded()
+            : view.Table<LeasesView>().Find(id) is not { } lease ? OutcomeMapper.OfResult(new KvResult(KvStatus.LeaseNotFound, view.Revision, 0, 0, null))
+            : lease.MayBeControlledBy(caller.Account, granted, view.Table<LocksView>().NameOf(id)) ? null : Authorizer.Refuse(isAuthenticated: true);
     }
 }

@@ -30,7 +30,7 @@ internal sealed class NodeQuota(NodeHost host, ServerSettings settings, ILogger<
         }
 
         // A single oversized value must not make the whole cluster read-only.
-        if (!new QuotaUse(view.UsedBytes, settings.QuotaBytes, IsReadOnly: false).IsNearlyFull)
+        if (!new QuotaUsage(view.UsedBytes, settings.QuotaBytes, IsReadOnly: false).IsNearlyFull)
         {
             return true;
         }

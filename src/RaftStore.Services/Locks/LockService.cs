@@ -6,7 +6,7 @@ using RaftStore.Services.Leases;
 namespace RaftStore.Services.Locks;
 
 /// <summary>Acquires locks on behalf of callers, and waits in a lock's queue if necessary. Thread-safe.</summary>
-internal sealed class LockService(NodeHost host, KvService store, LeaseService leases, Permissions permissions)
+internal sealed class LockService(NodeHost host, KvService store, LeaseService leases, Authorizer permissions)
 {
     /// <summary>How often the first waiter checks whether the lock is free, in milliseconds.</summary>
     private const int NextPollMs = 5;
@@ -67,7 +67,7 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
             {
                 // The caller lost the permission while it waited.
                 await LeaveAsync(call, claim, new CancellationToken(canceled: true));
-                return (null, Permissions.Refuse(isAuthenticated: true));
+                return (null, Authorizer.Refuse(isAuthenticated: true));
             }
 
             if (waited is { } token)
@@ -117,7 +117,7 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
         }
 
         return left.Result.Version > 0 ? (claim with { Token = left.Result.Version }, null)
-            : (null, host.Stopping.IsCancellationRequested ? Outcomes.ShuttingDown() : Held(claim.Name));
+            : (null, host.Stopping.IsCancellationRequested ? OutcomeMapper.ShuttingDown() : Held(claim.Name));
     }
 
     /// <summary>Waits until a claim holds its lock, and renews the claim's lease meanwhile.</summary>

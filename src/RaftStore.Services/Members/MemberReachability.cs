@@ -18,7 +18,7 @@ internal sealed class MemberReachability(NodeHost host)
     /// <summary>Checks a new member: it must respond, must have no data yet, and must support the cluster's rules version.</summary>
     public async ValueTask<Problem?> CheckNewAsync(NewMember added)
     {
-        PeerProbe probe = await host.ProbeAsync(added.Peer, TimeoutMs);
+        PeerProbeResult probe = await host.ProbeAsync(added.Peer, TimeoutMs);
         return probe.Node is not { } found ? NameTaken(added) ?? Unreachable(added, probe.Error)
             : WaitsForThisCluster(found, added) ? NameTaken(added) ?? TooOld(found)
             : EvaluateNew(found, added.Name, added.Instance, host.Cluster) is { } reason ? NameTaken(added) ?? Refusal(reason, added.Peer)
@@ -31,13 +31,13 @@ internal sealed class MemberReachability(NodeHost host)
     {
         Configuration members = host.StartedReplica.Status.Configuration;
         string old = members.Find(replaced)?.PeerAddress ?? added.Peer;
-        Task<PeerProbe> asking = host.ProbeAsync(added.Peer, TimeoutMs);
+        Task<PeerProbeResult> asking = host.ProbeAsync(added.Peer, TimeoutMs);
         if (replaced == host.Id || ((old == added.Peer ? await asking : await host.ProbeAsync(old, TimeoutMs)).Node is { } alive && IsMember(alive, replaced)))
         {
             return Alive(members.Find(replaced)?.Name ?? added.Name, members);
         }
 
-        PeerProbe probe = await asking;
+        PeerProbeResult probe = await asking;
         return probe.Node is null || WaitsForThisCluster(probe.Node, added)
             ? null : Refusal(EvaluateNew(probe.Node, added.Name, added.Instance, host.Cluster), added.Peer);
     }
@@ -45,7 +45,7 @@ internal sealed class MemberReachability(NodeHost host)
     /// <summary>Checks a member's new address. The member may be down, but its address must not belong to another node.</summary>
     public async ValueTask<Problem?> CheckMovedAsync(NodeId member, string peer)
     {
-        PeerProbe probe = await host.ProbeAsync(peer, TimeoutMs);
+        PeerProbeResult probe = await host.ProbeAsync(peer, TimeoutMs);
         return probe.Node is null || IsMember(probe.Node, member) ? null : Refusal(Describe(probe.Node), peer);
     }
 

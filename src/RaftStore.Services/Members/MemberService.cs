@@ -22,7 +22,7 @@ internal sealed record NewMember(string Name, string Peer, string? Client, bool 
 internal readonly record struct MemberOutcome(AdminOutcome Outcome, Configuration Members, Problem? Problem);
 
 /// <summary>Adds, moves, removes, promotes and repairs members, and transfers leadership, for every API. The node must be bootstrapped.</summary>
-internal sealed class MemberService(NodeHost host, Permissions permissions, ServerSettings settings)
+internal sealed class MemberService(NodeHost host, Authorizer permissions, ServerSettings settings)
 {
     /// <summary>How long a request waits for a repair before it returns the progress instead. This is well below a client's timeout.</summary>
     private const int RepairWaitMs = 2000;
@@ -58,13 +58,13 @@ internal sealed class MemberService(NodeHost host, Permissions permissions, Serv
         Configuration members = Members;
         if (added.Instance != 0 && members.Members.FirstOrDefault(member => IsNameless(member) && member.PeerAddress == added.Peer) is { } nameless)
         {
-            return ChangeAsync(call, new UpdateMember(nameless.Id, PeerAddress: null, added.Client, added.Instance) { Name = added.Name });
+            return ChangeAsync(call, new MemberUpdate(nameless.Id, PeerAddress: null, added.Client, added.Instance) { Name = added.Name });
         }
 
         Member? present = members.Members.LastOrDefault(member => string.Equals(member.Name, added.Name, StringComparison.Ordinal));
         MembershipChange change = Repeats(added, present, members, replaces)
-            ? new UpdateMember(present!.Id, added.Peer, added.Client, added.Instance == 0 ? null : added.Instance)
-            : new AddLearner(added.Name, added.Peer, added.Client ?? "", added.AutoPromote, replaces, added.Instance);
+            ? new MemberUpdate(present!.Id, added.Peer, added.Client, added.Instance == 0 ? null : added.Instance)
+            : new LearnerAddition(added.Name, added.Peer, added.Client ?? "", added.AutoPromote, replaces, added.Instance);
         return ChangeAsync(call, change,
             force ? null : () => replaces.IsNone ? _reachability.CheckNewAsync(added) : _reachability.CheckReplacementAsync(added, replaces));
     }
@@ -78,14 +78,15 @@ internal sealed class MemberService(NodeHost host, Permissions permissions, Serv
         if (Members.Learners.FirstOrDefault(learner => learner.Instance != 0 && IsLost(learner)) is { } lost)
         {
             // Copy AutoPromote and Replaces from the lost learner, so that a permanent learner stays a learner and a pending replacement continues.
-            MemberOutcome removed = await ChangeAsync(call, new RemoveMember(lost.Id, Force: false), check);
+            MemberOutcome removed = await ChangeAsync(call, new MemberRemoval(lost.Id, Force: false), check);
             return removed.Problem is not null ? removed
-                : await ChangeAsync(call, new AddLearner(added.Name, added.Peer, added.Client ?? "", lost.AutoPromote, lost.Replaces, added.Instance), check);
+                : await ChangeAsync(
+                    call, new LearnerAddition(added.Name, added.Peer, added.Client ?? "", lost.AutoPromote, lost.Replaces, added.Instance), check);
         }
 
         Configuration members = Members;
         return members.Members.LastOrDefault(member => member.Name == added.Name) is { } voter && !members.IsLearner(voter.Id) && IsLost(voter)
-            ? await ChangeAsync(call, new AddLearner(added.Name, added.Peer, added.Client ?? "", added.AutoPromote, voter.Id, added.Instance), check)
+            ? await ChangeAsync(call, new LearnerAddition(added.Name, added.Peer, added.Client ?? "", added.AutoPromote, voter.Id, added.Instance), check)
             : await AddAsync(call, added, NodeId.None, force: false);
 
         bool IsLost(Member member) => member.Name == added.Name && member.PeerAddress == added.Peer && member.Instance != added.Instance;
@@ -94,14 +95,14 @@ internal sealed class MemberService(NodeHost host, Permissions permissions, Serv
     /// <summary>Changes a member's addresses. A null address stays unchanged.</summary>
     /// <param name="force">True to change the address even if a different node responds there.</param>
     public ValueTask<MemberOutcome> MoveAsync(ServiceCall call, NodeId id, string? peer, string? client, bool force)
-        => ChangeAsync(call, new UpdateMember(id, peer, client, Instance: null), force || peer is null ? null : () => _reachability.CheckMovedAsync(id, peer));
+        => ChangeAsync(call, new MemberUpdate(id, peer, client, Instance: null), force || peer is null ? null : () => _reachability.CheckMovedAsync(id, peer));
 
     /// <summary>Removes a member.</summary>
     /// <param name="force">True to remove the member even if too few of the remaining voters respond.</param>
-    public ValueTask<MemberOutcome> RemoveAsync(ServiceCall call, NodeId id, bool force) => ChangeAsync(call, new RemoveMember(id, force));
+    public ValueTask<MemberOutcome> RemoveAsync(ServiceCall call, NodeId id, bool force) => ChangeAsync(call, new MemberRemoval(id, force));
 
     /// <summary>Promotes a learner to a voter.</summary>
-    public ValueTask<MemberOutcome> PromoteAsync(ServiceCall call, NodeId id) => ChangeAsync(call, new PromoteLearner(id));
+    public ValueTask<MemberOutcome> PromoteAsync(ServiceCall call, NodeId id) => ChangeAsync(call, new LearnerPromotion(id));
 
     /// <summary>Repairs a quarantined member's state. A long repair continues in the background after this method returns.</summary>
     /// <param name="trusts">True to declare the member's own state correct, unless a majority disagrees.</param>
@@ -165,7 +166,7 @@ internal sealed class MemberService(NodeHost host, Permissions permissions, Serv
 
         // The leader has applied the change. A linearizable read ensures that this node has applied it too. Skip the read on a leader that removed itself: it
         // has already applied the change, and can no longer confirm a read.
-        bool isShown = change is RemoveMember && Replica.Status.AppliedConfiguration.WasRemoved(outcome.Member);
+        bool isShown = change is MemberRemoval && Replica.Status.AppliedConfiguration.WasRemoved(outcome.Member);
         Problem? unread = isShown || await Replica.ConfirmReadAsync(DeadlineOf(call)) == RefusalReason.None
             ? null
             : new Problem(ProblemType.Timeout, "The change is done, but this node could not read the members back in time. Ask for them again.");

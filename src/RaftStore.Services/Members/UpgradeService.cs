@@ -8,7 +8,7 @@ using RaftStore.Services.Errors;
 namespace RaftStore.Services.Members;
 
 /// <summary>Finalizes a rolling upgrade. The node must be bootstrapped.</summary>
-internal sealed class UpgradeService(NodeHost host, Permissions permissions, ServerSettings settings)
+internal sealed class UpgradeService(NodeHost host, Authorizer permissions, ServerSettings settings)
 {
     /// <summary>Raises the rules version to the newest one that any member supports. Every member must confirm that it supports that version.</summary>
     /// <returns>The rules versions before and after, or the error. The versions are equal if there was nothing to finalize.</returns>
@@ -30,7 +30,7 @@ internal sealed class UpgradeService(NodeHost host, Permissions permissions, Ser
         RulesVersion newest = supported.Values.Append(RulesVersion.Latest).Max();
         return newest == active ? (active, active, null)
             : (active, newest, Refusal(replica.Status.Configuration, supported, newest)
-                ?? Outcomes.OfWrite(await replica.WriteAsync(new UpgradeRulesCommand(newest).Encode(), deadlineMs)));
+                ?? OutcomeMapper.OfWrite(await replica.WriteAsync(new UpgradeRulesCommand(newest).Encode(), deadlineMs)));
     }
 
     /// <summary>Builds an error that lists the members that are not ready. Returns null if all members are ready.</summary>

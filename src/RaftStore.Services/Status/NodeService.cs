@@ -62,7 +62,7 @@ internal sealed class NodeService(NodeHost host, ServerSettings settings)
     public IEnumerable<Member> DisconnectedPeers => host.DisconnectedPeers;
 
     /// <inheritdoc cref="NodeHost.Clients"/>
-    public RecentClients Clients => host.Clients;
+    public ActiveClientCounter Clients => host.Clients;
 
     /// <inheritdoc cref="NodeHost.PeerCounters"/>
     public PeerCounters PeerCounters => host.PeerCounters;

@@ -5,7 +5,7 @@ using RaftStore.Node.Watches;
 namespace RaftStore.Services.Watches;
 
 /// <summary>The reason why a node's watches receive no changes.</summary>
-internal enum WatchStall
+internal enum WatchStallReason
 {
     /// <summary>The watches are not stalled.</summary>
     None,
@@ -67,12 +67,12 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     private int _watches;
     private bool _isFollowing;
     private long _nextCheckMs;
-    private WatchStall _suspected;
-    private volatile WatchStall _stall;
+    private WatchStallReason _suspected;
+    private volatile WatchStallReason _stall;
     private volatile int _stalls;
 
     /// <summary>The current stall. It is reported only after two consecutive checks, because a node needs time to catch up with a new leader.</summary>
-    public WatchStall Stall => _stall;
+    public WatchStallReason Stall => _stall;
 
     /// <summary>How many checks have found a stall.</summary>
     public int Stalls => _stalls;
@@ -102,7 +102,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
         {
             if (!_isFollowing)
             {
-                (_isFollowing, _suspected, _stall) = (true, WatchStall.None, WatchStall.None);
+                (_isFollowing, _suspected, _stall) = (true, WatchStallReason.None, WatchStallReason.None);
                 _unseen = host.StartedReplica.OpenReader(ReaderKind.Node);
                 Volatile.Write(ref _seen, Math.Max(_seen, (_unseen?.View ?? view).Revision));
                 _ = Task.Run(FollowAsync);
@@ -160,7 +160,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     /// <returns>False if there are no more watches, or the node is stopping.</returns>
     private async Task<bool> FollowOnceAsync(Replica replica)
     {
-        RefusalReason reason = await replica.WaitForRevisionAsync(Seen + 1, host.Clock.NowMs + CheckMs, ResumeOn.EventLoop);
+        RefusalReason reason = await replica.WaitForRevisionAsync(Seen + 1, host.Clock.NowMs + CheckMs, ContinuationThread.EventLoop);
         if (reason is not (RefusalReason.None or RefusalReason.TimedOut))
         {
             await Task.Delay(RetryMs);
@@ -198,9 +198,9 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
 
         _nextCheckMs = nowMs + (CheckMs / 2);
         bool isFresh = status.Divergence is null && status.FreshAsOfMs >= 0 && nowMs - status.FreshAsOfMs <= maxStalenessMs;
-        WatchStall now = isFresh ? WatchStall.None : status.Leader.IsNone ? WatchStall.NoLeader : WatchStall.Behind;
-        (_stall, _suspected) = (now == _suspected ? now : WatchStall.None, now);
-        if (_stall != WatchStall.None)
+        WatchStallReason now = isFresh ? WatchStallReason.None : status.Leader.IsNone ? WatchStallReason.NoLeader : WatchStallReason.Behind;
+        (_stall, _suspected) = (now == _suspected ? now : WatchStallReason.None, now);
+        if (_stall != WatchStallReason.None)
         {
             _stalls++;
             _index.ForEach(group => group.Wake());

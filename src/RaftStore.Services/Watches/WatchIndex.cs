@@ -7,7 +7,7 @@ namespace RaftStore.Services.Watches;
 /// tree balanced (a treap), whichever ranges clients watch.</remarks>
 internal sealed class WatchIndex
 {
-    private Node? _root;
+    private IntervalNode? _root;
 
     /// <summary>True if there is no group.</summary>
     public bool IsEmpty => _root is null;
@@ -15,7 +15,7 @@ internal sealed class WatchIndex
     /// <summary>The group for the given query, or null.</summary>
     public WatchGroup? Get(WatchQuery query)
     {
-        Node? node = _root;
+        IntervalNode? node = _root;
         while (node is not null && WatchQuery.Compare(query, node.Query) is not 0 and int order)
         {
             node = order < 0 ? node.Left : node.Right;
@@ -27,13 +27,13 @@ internal sealed class WatchIndex
     /// <summary>Adds a group with a new query.</summary>
     public void Add(WatchGroup group)
     {
-        (Node? before, Node? after) = Split(_root, group.Query);
-        _root = Join(Join(before, new Node(group)), after);
+        (IntervalNode? before, IntervalNode? after) = Split(_root, group.Query);
+        _root = Join(Join(before, new IntervalNode(group)), after);
     }
 
     public void Remove(WatchGroup group)
     {
-        (Node? before, Node? after) = Split(_root, group.Query);
+        (IntervalNode? before, IntervalNode? after) = Split(_root, group.Query);
         _root = Join(before, after);
     }
 
@@ -43,7 +43,7 @@ internal sealed class WatchIndex
     /// <summary>Calls an action for every group.</summary>
     public void ForEach(Action<WatchGroup> action) => ForEach(_root, action);
 
-    private static void Find(Node? node, ReadOnlySpan<byte> key, List<WatchGroup> into)
+    private static void Find(IntervalNode? node, ReadOnlySpan<byte> key, List<WatchGroup> into)
     {
         for (; node is not null && node.Reaches(key); node = node.Right)
         {
@@ -60,7 +60,7 @@ internal sealed class WatchIndex
         }
     }
 
-    private static void ForEach(Node? node, Action<WatchGroup> action)
+    private static void ForEach(IntervalNode? node, Action<WatchGroup> action)
     {
         for (; node is not null; node = node.Right)
         {
@@ -70,7 +70,7 @@ internal sealed class WatchIndex
     }
 
     /// <summary>Splits a tree at a query. A group with exactly that query is in neither part.</summary>
-    private static (Node? Before, Node? After) Split(Node? node, WatchQuery query)
+    private static (IntervalNode? Before, IntervalNode? After) Split(IntervalNode? node, WatchQuery query)
     {
         int order = node is null ? 0 : WatchQuery.Compare(query, node.Query);
         if (node is null || order == 0)
@@ -78,15 +78,15 @@ internal sealed class WatchIndex
             return (node?.Left, node?.Right);
         }
 
-        (Node? before, Node? after) = Split(order < 0 ? node.Left : node.Right, query);
+        (IntervalNode? before, IntervalNode? after) = Split(order < 0 ? node.Left : node.Right, query);
         return order < 0 ? (before, node.Adopt(after, node.Right)) : (node.Adopt(node.Left, before), after);
     }
 
-    private static Node? Join(Node? before, Node? after) => before is null || after is null ? before ?? after
+    private static IntervalNode? Join(IntervalNode? before, IntervalNode? after) => before is null || after is null ? before ?? after
         : before.Priority > after.Priority ? before.Adopt(before.Left, Join(before.Right, after))
         : after.Adopt(Join(before, after.Left), after.Right);
 
-    private sealed class Node(WatchGroup group)
+    private sealed class IntervalNode(WatchGroup group)
     {
         /// <summary>The query with the highest range end in this subtree.</summary>
         private WatchQuery _furthest = group.Query;
@@ -97,21 +97,21 @@ internal sealed class WatchIndex
 
         public int Priority { get; } = Random.Shared.Next();
 
-        public Node? Left { get; private set; }
+        public IntervalNode? Left { get; private set; }
 
-        public Node? Right { get; private set; }
+        public IntervalNode? Right { get; private set; }
 
         /// <summary>False if every key range in this subtree ends before the key.</summary>
         public bool Reaches(ReadOnlySpan<byte> key) => _furthest.Keys.End is not { } end || key.SequenceCompareTo(end.Span) < 0;
 
         /// <summary>Replaces this node's children, and returns this node.</summary>
-        public Node Adopt(Node? left, Node? right)
+        public IntervalNode Adopt(IntervalNode? left, IntervalNode? right)
         {
             (Left, Right, _furthest) = (left, right, Further(Further(Query, left), right));
             return this;
         }
 
-        private static WatchQuery Further(WatchQuery query, Node? child) =>
+        private static WatchQuery Further(WatchQuery query, IntervalNode? child) =>
             query.Keys.End is { } end && child is not null && child.Reaches(end.Span) ? child._furthest : query;
     }
 }

@@ -73,7 +73,8 @@ internal sealed class WatchStream : IDisposable
 
     /// <summary>True if this node no longer gets the cluster's changes. The caller must end the stream, so that its client moves to another node.</summary>
     /// <remarks>This becomes true only after the hub's next check, so that a client with one endpoint does not reconnect in a busy loop.</remarks>
-    public bool IsStalled => _hub.Stalls != _stallsAtStart && (_hub.Stall == WatchStall.Behind || (_hub.Stall == WatchStall.NoLeader && NeedsLeader));
+    public bool IsStalled => _hub.Stalls != _stallsAtStart
+        && (_hub.Stall == WatchStallReason.Behind || (_hub.Stall == WatchStallReason.NoLeader && NeedsLeader));
 
     /// <summary>Waits for changes.</summary>
     /// <param name="into">Receives the messages. The list stays empty if the timeout passed without a change, or if the watch has ended

@@ -5,7 +5,7 @@ using RaftStore.Simulation.Tracing;
 namespace RaftStore.Simulation.Bootstrap;
 
 /// <summary>Invariants of bootstrap by discovery. The machines know only a DNS name and the number of initial members.</summary>
-internal sealed class BootstrapInvariants(World world)
+internal sealed class BootstrapInvariants(SimulatedWorld world)
 {
     /// <summary>The minimum time for which a node remembers an unresponsive peer, in microseconds. Half the real limit, because clocks may run fast.</summary>
     private const long RememberedUs = PeerDiscovery.ForgottenAfterMs * 1000 / 2;
@@ -30,7 +30,7 @@ internal sealed class BootstrapInvariants(World world)
 
     /// <summary>A machine that joins must never have bootstrapped a cluster.</summary>
     public void Joins(BootstrappingNode node)
-        => Require.That(!_durable.ContainsKey(node.Name), $"{node.Name} asks to join, although its disk says that it is bootstrapping a cluster");
+        => SimAssert.That(!_durable.ContainsKey(node.Name), $"{node.Name} asks to join, although its disk says that it is bootstrapping a cluster");
 
     /// <summary>Checks a machine's durable identity against its previous durable identity.</summary>
     public void Found(BootstrappingNode node, NodeIdentity? identity)
@@ -38,15 +38,15 @@ internal sealed class BootstrapInvariants(World world)
         NodeIdentity? before = _durable.GetValueOrDefault(node.Name);
         if (identity is null)
         {
-            Require.That(before is null, $"the disk of {node.Name} was durably {before}, but is empty now");
+            SimAssert.That(before is null, $"the disk of {node.Name} was durably {before}, but is empty now");
             return;
         }
 
         CheckList(node, identity);
-        Require.That(
+        SimAssert.That(
             before is null || InitialCluster.AreEqual(before.InitialMembers, identity.InitialMembers),
             $"{node.Name} had stored the initial members {Describe(before?.InitialMembers)}, but replaces them with {Describe(identity.InitialMembers)}");
-        Require.That(
+        SimAssert.That(
             before is not { State: BootstrapPhase.Formed } || (identity.State == BootstrapPhase.Formed && identity.Cluster == before.Cluster),
             $"{node.Name} was formed in cluster {before?.Cluster}, but is now {identity.State} in {identity.Cluster}");
         _durable[node.Name] = identity;
@@ -63,13 +63,13 @@ internal sealed class BootstrapInvariants(World world)
     {
         Configuration list = identity.InitialMembers;
         int expected = world.Profile.Machines;
-        Require.That(list.Voters.Length == expected && list.Members.Length == expected,
+        SimAssert.That(list.Voters.Length == expected && list.Members.Length == expected,
             $"{node.Name} bootstraps a cluster of {Describe(list)}, but {expected} were expected");
-        Require.That(
+        SimAssert.That(
             list.Voters.Select(member => member.Id).Distinct().Count() == expected
                 && list.Voters.Select(member => member.PeerAddress).Distinct().Count() == expected,
             $"two initial members of {Describe(list)} share an id or an address");
-        Require.That(
+        SimAssert.That(
             list.FindByName(node.Name) is { } self && self.Id == identity.Node && self.PeerAddress == node.Machine.Address && identity.Name == node.Name,
             $"the disk of {node.Name} says name {identity.Name} and id {identity.Node}, which do not match {Describe(list)}");
     }
@@ -81,7 +81,7 @@ internal sealed class BootstrapInvariants(World world)
             _formed.Add(identity.Cluster.Value, founded = new BootstrappedCluster(identity.Cluster, identity.InitialMembers));
         }
 
-        Require.That(InitialCluster.AreEqual(founded.List, identity.InitialMembers),
+        SimAssert.That(InitialCluster.AreEqual(founded.List, identity.InitialMembers),
             $"cluster {identity.Cluster} has the initial members {Describe(founded.List)}, but {name} has {Describe(identity.InitialMembers)}");
         founded.Formed.Add(name);
         if (founded.HasMajority)
@@ -96,7 +96,7 @@ internal sealed class BootstrapInvariants(World world)
     // Two clusters may bootstrap only if their initial members could not have known about each other.
     private void CheckApart(BootstrappedCluster one, BootstrappedCluster other)
     {
-        Require.That(
+        SimAssert.That(
             !one.List.Voters.Any(member => other.List.FindByName(member.Name) is not null),
             $"two clusters are bootstrapped: {one.Cluster} by {Describe(one.List)}, and {other.Cluster} by {Describe(other.List)}");
         CheckNeverAsked(one, other);
@@ -111,7 +111,7 @@ internal sealed class BootstrapInvariants(World world)
             bool isBetween = one.List.FindByName(caller) is not null && other.List.FindByName(asked) is not null;
             bool knew = isBetween && _firm.TryGetValue(caller, out Timestamp mine) && _firm.TryGetValue(asked, out Timestamp theirs)
                 && mine.Incarnation == callerIncarnation && theirs.Incarnation == calleeIncarnation && atUs < mine.AtUs && mine.AtUs - atUs < RememberedUs;
-            Require.That(!knew,
+            SimAssert.That(!knew,
                 $"two clusters are bootstrapped, {one.Cluster} by {Describe(one.List)} and {other.Cluster} by {Describe(other.List)}, although {caller} had "
                 + $"probed {asked} before choosing its initial members");
         }

@@ -5,7 +5,7 @@ using RaftStore.Simulation.Time;
 namespace RaftStore.Simulation.Bootstrap;
 
 /// <summary>Injects faults during the bootstrap. Crashes machines that have no cluster yet, wipes their disks, and cuts their links.</summary>
-internal sealed class BootstrapNemesis(World world, SimulatedBootstrap bootstrap, DiscoveryFaults faults, SimulatedNetwork network)
+internal sealed class BootstrapNemesis(SimulatedWorld world, SimulatedBootstrap bootstrap, DiscoveryFaults faults, SimulatedNetwork network)
 {
     private const long MaxCutUs = 4_000_000;
 

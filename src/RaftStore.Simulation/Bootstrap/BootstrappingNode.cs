@@ -24,7 +24,7 @@ internal sealed class BootstrappingNode
     private const long ExchangeUs = 250_000;
     private const long MaxChangedUs = 5_000;
 
-    private readonly World _world;
+    private readonly SimulatedWorld _world;
     private readonly SimulatedBootstrap _bootstrap;
     private readonly RandomStream _random;
     private DataDirectory? _directory;
@@ -35,7 +35,7 @@ internal sealed class BootstrappingNode
     private string _detail = "";
     private bool _isChangeScheduled;
 
-    public BootstrappingNode(SimulatedBootstrap bootstrap, World world, SimulatedMachine machine)
+    public BootstrappingNode(SimulatedBootstrap bootstrap, SimulatedWorld world, SimulatedMachine machine)
     {
         _bootstrap = bootstrap;
         _world = world;

@@ -25,7 +25,7 @@ internal sealed class SimulatedBootstrap
     private const long MinRestartUs = 50_000;
     private const long MaxRestartUs = 3_000_000;
 
-    private readonly World _world;
+    private readonly SimulatedWorld _world;
     private readonly RandomStream _random;
     private readonly DiscoveryFaults _faults;
     private readonly SimulatedRpc _calls;
@@ -34,7 +34,7 @@ internal sealed class SimulatedBootstrap
     private readonly Dictionary<int, (int Incarnation, BootstrapResponder Responder)> _responders = [];
     private long _healedUs;
 
-    public SimulatedBootstrap(World world, MembershipWorkload membership, DiscoveryFaults faults)
+    public SimulatedBootstrap(SimulatedWorld world, MembershipWorkload membership, DiscoveryFaults faults)
     {
         _world = world;
         Membership = membership;
@@ -94,7 +94,7 @@ internal sealed class SimulatedBootstrap
             runUntil(() => IsBootstrapped || _world.Events.NowUs >= _healedUs + MaxHealedUs);
         }
 
-        Require.That(IsBootstrapped,
+        SimAssert.That(IsBootstrapped,
             $"no cluster has formed {MaxHealedUs / 1_000_000} seconds after everything was healed: {string.Join("; ", _nodes.Select(Describe))}");
         _world.Coverage.Hit("cluster bootstrapped by discovery");
         _world.Coverage.Hit("spare machine left out of the bootstrap", _nodes.Count(node => _world.InitialMembers.FindByName(node.Name) is null));

@@ -5,7 +5,7 @@ namespace RaftStore.Simulation.Bootstrap;
 
 /// <summary>Simulates DNS for the machines: a single name that should return every machine. While bootstrap faults are active, responses may omit machines,
 /// include wrong addresses, arrive late or be lost.</summary>
-internal sealed class SimulatedDns(World world, SimulatedBootstrap bootstrap, DiscoveryFaults faults)
+internal sealed class SimulatedDns(SimulatedWorld world, SimulatedBootstrap bootstrap, DiscoveryFaults faults)
 {
     private const string Moved = "moved-";
     private const string ForeignAddress = "stranger-";

@@ -15,16 +15,16 @@ internal sealed class SimulatedRpc
     /// <summary>The longest time until a refused connection is noticed, in microseconds.</summary>
     private const long MaxRefusedUs = 20_000;
 
-    private readonly World _world;
+    private readonly SimulatedWorld _world;
     private readonly RandomStream _random;
     private readonly Func<BootstrappingNode, int, SimulatedMachine, byte[], byte[]?> _serve;
-    private readonly SortedDictionary<uint, Call> _open = [];
+    private readonly SortedDictionary<uint, PendingCall> _open = [];
     private uint _lastNumber;
 
     /// <summary>Creates the network.</summary>
     /// <param name="world">The simulated world.</param>
     /// <param name="serve">Handles a request on a machine, given the caller and its incarnation. Returns null for no response.</param>
-    public SimulatedRpc(World world, Func<BootstrappingNode, int, SimulatedMachine, byte[], byte[]?> serve)
+    public SimulatedRpc(SimulatedWorld world, Func<BootstrappingNode, int, SimulatedMachine, byte[], byte[]?> serve)
     {
         _world = world;
         _serve = serve;
@@ -54,7 +54,7 @@ internal sealed class SimulatedRpc
         }
 
         uint number = ++_lastNumber;
-        _open.Add(number, new Call(caller, caller.Incarnation, onResponse));
+        _open.Add(number, new PendingCall(caller, caller.Incarnation, onResponse));
         NodeId from = IdOf(caller.Machine);
         NodeId to = IdOf(asked);
         Send(from, to, number, request);
@@ -90,7 +90,7 @@ internal sealed class SimulatedRpc
     private void Deliver(NodeId from, NodeId to, PeerChannel channel, byte[] frame)
     {
         uint number = BinaryPrimitives.ReadUInt32LittleEndian(frame);
-        if (!_open.TryGetValue(number, out Call? call))
+        if (!_open.TryGetValue(number, out PendingCall? call))
         {
             return;
         }
@@ -107,5 +107,5 @@ internal sealed class SimulatedRpc
         }
     }
 
-    private sealed record Call(BootstrappingNode Caller, int CallerIncarnation, Action<byte[]?> OnResponse);
+    private sealed record PendingCall(BootstrappingNode Caller, int CallerIncarnation, Action<byte[]?> OnResponse);
 }

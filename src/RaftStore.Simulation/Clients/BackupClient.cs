@@ -12,16 +12,16 @@ internal sealed class BackupClient
     private const long MaxStepUs = 400_000;
     private const long TimeoutMs = 3_000;
 
-    private readonly World _world;
+    private readonly SimulatedWorld _world;
     private readonly Workload _workload;
     private readonly RandomStream _random;
     private readonly BackupInvariants _rules;
     private SimulatedMachine? _machine;
-    private Pending<RefusalReason>? _confirmation;
-    private Pending<CapturedState?>? _capture;
+    private PendingResponse<RefusalReason>? _confirmation;
+    private PendingResponse<CapturedState?>? _capture;
     private long _begun;
 
-    public BackupClient(World world, Workload workload)
+    public BackupClient(SimulatedWorld world, Workload workload)
     {
         _world = world;
         _workload = workload;
@@ -99,13 +99,13 @@ internal sealed class BackupClient
             return;
         }
 
-        _confirmation = new Pending<RefusalReason>(machine.Replica!.ConfirmReadAsync(machine.NowMs + TimeoutMs));
+        _confirmation = new PendingResponse<RefusalReason>(machine.Replica!.ConfirmReadAsync(machine.NowMs + TimeoutMs));
         machine.ScheduleLoop(0);
     }
 
     private void Capture(SimulatedMachine machine)
     {
-        _capture = new Pending<CapturedState?>(machine.Replica!.CaptureAsync());
+        _capture = new PendingResponse<CapturedState?>(machine.Replica!.CaptureAsync());
         machine.ScheduleLoop(0);
     }
 

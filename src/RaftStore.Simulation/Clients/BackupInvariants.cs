@@ -7,7 +7,7 @@ using RaftStore.Simulation.Tracing;
 namespace RaftStore.Simulation.Clients;
 
 /// <summary>Checks that a complete backup restores exactly its revision, and that a backup is rejected if it is truncated or any byte has changed.</summary>
-internal sealed class BackupInvariants(World world, Workload workload, RandomStream random)
+internal sealed class BackupInvariants(SimulatedWorld world, Workload workload, RandomStream random)
 {
     private const string Path = "/backup/file.snap";
     private const int RestoreOneIn = 4;
@@ -19,11 +19,11 @@ internal sealed class BackupInvariants(World world, Workload workload, RandomStr
     {
         SimulatedDisk disk = DiskWith(stream);
         BackupFile kept = BackupFile.Check(disk, Path);
-        Require.That(
+        SimAssert.That(
             kept.Cluster == world.Cluster && kept.Facts.Revision == named.Revision && kept.Facts.StateHash == named.Hash,
             $"a backup of revision {named.Revision} with hash {named.Hash} says that it is {kept.Facts}");
         KvView loaded = BackupFile.Load(disk, Path).Current;
-        Require.That(loaded.Revision == named.Revision && loaded.Hash == named.Hash,
+        SimAssert.That(loaded.Revision == named.Revision && loaded.Hash == named.Hash,
             $"a backup of revision {named.Revision} with hash {named.Hash} loads to {loaded.Revision} with {loaded.Hash}");
         Compare(loaded, begun);
         world.Coverage.Hit("backup taken from a running machine");

@@ -8,7 +8,7 @@ namespace RaftStore.Simulation.Clients;
 
 /// <summary>I11: records every client request and its outcome for the linearizability check. Requests with an unknown outcome may or may not have taken
 /// effect.</summary>
-internal sealed class ClientHistory(World world)
+internal sealed class ClientHistory(SimulatedWorld world)
 {
     /// <summary>The prefix of all keys in this history. No other key starts with this prefix.</summary>
     private const string FirstKey = "key";

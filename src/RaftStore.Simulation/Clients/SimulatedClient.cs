@@ -9,7 +9,7 @@ internal sealed class SimulatedClient
 {
     private const long RequestTimeoutMs = 3_000;
 
-    private readonly World _world;
+    private readonly SimulatedWorld _world;
     private readonly Workload _workload;
     private readonly int _number;
     private SimulatedMachine? _machine;
@@ -26,7 +26,7 @@ internal sealed class SimulatedClient
     private bool _isFinal;
     private int _finalResponses;
 
-    public SimulatedClient(World world, Workload workload, int number)
+    public SimulatedClient(SimulatedWorld world, Workload workload, int number)
     {
         _world = world;
         _workload = workload;
@@ -128,11 +128,11 @@ internal sealed class SimulatedClient
         {
             case RequestKind.ReadAtLeast:
                 // The response may be stale, but never older than any revision that this client has already seen.
-                Require.That(revision >= request.Revision, $"a read at revision {request.Revision} or later was served at {revision}");
+                SimAssert.That(revision >= request.Revision, $"a read at revision {request.Revision} or later was served at {revision}");
                 _begun = request.Revision;
                 _world.Coverage.Hit("read served at its minimum revision");
                 break;
-            case RequestKind.ReadPast when view.ReadabilityOf(request.Revision) != RevisionReadability.Readable:
+            case RequestKind.ReadPast when view.ReadabilityOf(request.Revision) != RevisionAvailability.Readable:
                 _world.Coverage.Hit($"past revision refused as {view.ReadabilityOf(request.Revision)}");
                 Workload.CheckCompacted(view, _compactedAtBegin);
                 return true;
@@ -253,7 +253,7 @@ internal sealed class SimulatedClient
 
     // A quarantined machine must not respond, unless the quarantine was lifted while the request was queued.
     private void CheckMayRespond(SimulatedRequest request)
-        => Require.That(!_isQuarantined || _machine!.Replica!.Status.Divergence is null,
+        => SimAssert.That(!_isQuarantined || _machine!.Replica!.Status.Divergence is null,
         $"{_machine!.Id} serves a request ({request.Kind}) that arrived while it was quarantined");
 
     private void NoteUnknown(SimulatedRequest request)

@@ -16,7 +16,7 @@ internal sealed class SimulatedWatcher
 
     private static readonly string[] Prefixes = ["", "key", "key3", "own"];
 
-    private readonly World _world;
+    private readonly SimulatedWorld _world;
     private readonly ClusterInvariants _invariants;
     private readonly RandomStream _random;
     private readonly byte[] _prefix;
@@ -29,7 +29,7 @@ internal sealed class SimulatedWatcher
     private long _revision = 1;
 
     /// <param name="number">Watcher 0 watches all keys; the other watchers use random filters.</param>
-    public SimulatedWatcher(World world, ClusterInvariants invariants, int number)
+    public SimulatedWatcher(SimulatedWorld world, ClusterInvariants invariants, int number)
     {
         _world = world;
         _invariants = invariants;
@@ -82,7 +82,7 @@ internal sealed class SimulatedWatcher
         {
             long resumeAt = view.WatchableRevision;
             long droppable = _invariants.Model.DroppableAt(view.AppliedIndex);
-            Require.That(resumeAt >= view.FirstChange && resumeAt - 1 <= droppable,
+            SimAssert.That(resumeAt >= view.FirstChange && resumeAt - 1 <= droppable,
                 $"{machine.Id} tells a watch at revision {_revision} to resume at {resumeAt}, but history may be gone only up to {droppable}");
             _world.Coverage.Hit("watch ended as compacted");
             _revision = resumeAt - 1;
@@ -95,7 +95,7 @@ internal sealed class SimulatedWatcher
             long maxBytes = _random.OneIn(4) ? _random.Between(1, 2000) : WatchHistory.PieceBytes;
             (long upTo, long neededBytes) = WatchHistory.Read(reader, _query, _revision, messages, maxBytes);
             upTo = neededBytes > 0 ? WatchHistory.Read(reader, _query, upTo, messages, neededBytes).Revision : upTo;
-            Require.That(upTo > _revision && upTo <= view.Revision, $"{machine.Id} takes a watch from revision {_revision} to {upTo}");
+            SimAssert.That(upTo > _revision && upTo <= view.Revision, $"{machine.Id} takes a watch from revision {_revision} to {upTo}");
             Compare(machine, view, messages, upTo);
             Saw("watch fell behind and read in pieces", upTo < view.Revision);
             NoteSource(machine);
@@ -126,11 +126,11 @@ internal sealed class SimulatedWatcher
                 Saw("watch reported a key that expired", expected[i].Item is { Version: 0, Lease: not 0 });
             }
 
-            Require.That(isSame, $"{machine.Id} gives a watch [{Describe(got.Changes)}], but the model has [{Describe(expected)}]");
+            SimAssert.That(isSame, $"{machine.Id} gives a watch [{Describe(got.Changes)}], but the model has [{Describe(expected)}]");
             Saw("watch reported several changes of one revision", expected.Count > 1);
         }
 
-        Require.That(next == messages.Count, $"{machine.Id} gives a watch [{Describe(messages[next].Changes)}], but the model has no more");
+        SimAssert.That(next == messages.Count, $"{machine.Id} gives a watch [{Describe(messages[next].Changes)}], but the model has no more");
     }
 
     private bool Concerns(WatchedChange change) => change.Item.Key.Span.StartsWith(_prefix) && (change.Item.Version > 0 ? _query.HasPuts : _query.HasDeletes);

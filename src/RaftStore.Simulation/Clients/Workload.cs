@@ -19,22 +19,22 @@ internal sealed class Workload
     private static readonly string[] Keys = [.. Enumerable.Range(0, MaxKeys).Select(number => string.Create(CultureInfo.InvariantCulture, $"key{number}"))];
     private const long MaxThinkUs = 60_000;
 
-    private readonly World _world;
+    private readonly SimulatedWorld _world;
     private readonly RandomStream _random;
     private readonly List<SimulatedClient> _clients = [];
     private readonly List<WaitingClients> _waiting = [];
     private readonly SimulatedWatcher[] _watchers;
-    private readonly PastRevisions _past = new();
+    private readonly HistoricalReadChecker _past = new();
     private long _values;
     private long _newestRevision;
 
-    public Workload(World world, ClusterInvariants invariants)
+    public Workload(SimulatedWorld world, ClusterInvariants invariants)
     {
         _world = world;
         Invariants = invariants;
         Operations = new ClientHistory(world);
         _random = new RandomStream(world.Seed, "workload");
-        Coordination = new Coordination(world);
+        Coordination = new CoordinationWorkload(world);
         _watchers = [.. Enumerable.Range(0, Watchers).Select(number => new SimulatedWatcher(world, invariants, number))];
     }
 
@@ -47,7 +47,7 @@ internal sealed class Workload
     public ClientHistory Operations { get; }
 
     /// <summary>The requests about leases, locks and sessions.</summary>
-    public Coordination Coordination { get; }
+    public CoordinationWorkload Coordination { get; }
 
     /// <summary>How the requests ended.</summary>
     public WorkloadCounts Counts { get; } = new();
@@ -200,7 +200,7 @@ internal sealed class Workload
 
     /// <summary>Checks that a read cannot see revisions that were compacted before the read began.</summary>
     public static void CheckCompacted(KvView view, long compactedRevision)
-        => Require.That(view.CompactedRevision >= compactedRevision,
+        => SimAssert.That(view.CompactedRevision >= compactedRevision,
             $"revision {view.CompactedRevision} can still be read, although a compaction to {compactedRevision} had already been acknowledged");
 
     /// <summary>Checks a key's value against earlier reads, at the given revision and at a random readable revision.</summary>

@@ -4,7 +4,7 @@ namespace RaftStore.Simulation.Disk;
 internal sealed class DurableView(SimulatedDirectory root) : IFileSystem
 {
     public IFile Open(string path, FileOpenMode mode) => mode != FileOpenMode.CreateNew && root.Find(path, durable: true) is SimulatedFile file
-        ? new Handle(file)
+        ? new ReadOnlyHandle(file)
         : throw new StorageIoException("open", path, -1, SimulatedDisk.NoSuchFile, "no such file on the disk");
 
     public bool FileExists(string path) => root.Find(path, durable: true) is SimulatedFile;
@@ -40,7 +40,7 @@ internal sealed class DurableView(SimulatedDirectory root) : IFileSystem
 
     private static InvalidOperationException ReadOnly() => new("a disk can only be read");
 
-    private sealed class Handle(SimulatedFile file) : IFile
+    private sealed class ReadOnlyHandle(SimulatedFile file) : IFile
     {
         public long LengthBytes => file.DurableLengthBytes;
 

@@ -87,7 +87,7 @@ internal sealed class SimulatedDirectory
 /// <param name="To">The directory that gains a name; null for none.</param>
 /// <param name="Added">The name that is added.</param>
 /// <param name="Named">The file or directory with the new name.</param>
-internal sealed record NameChange(SimulatedDirectory? From, string Removed, SimulatedDirectory? To, string Added, object? Named)
+internal sealed record DirectoryEntryChange(SimulatedDirectory? From, string Removed, SimulatedDirectory? To, string Added, object? Named)
 {
     private bool _isFromSynced = From is null;
     private bool _isToSynced = To is null;

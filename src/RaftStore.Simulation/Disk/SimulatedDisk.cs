@@ -16,7 +16,7 @@ public sealed class SimulatedDisk : IFileSystem
 {
     private readonly RandomStream _random;
     private readonly HashSet<SimulatedFile> _locks = [];
-    private readonly List<NameChange> _pendingNames = [];
+    private readonly List<DirectoryEntryChange> _pendingNames = [];
     private SimulatedDirectory _root = new();
     private long _operationsUntilPowerCut = -1;
     private long _operationsUntilError = -1;
@@ -74,7 +74,7 @@ public sealed class SimulatedDisk : IFileSystem
     {
         DurableVersion++;
         List<SimulatedFile> files = AllFiles();
-        foreach (NameChange change in _pendingNames)
+        foreach (DirectoryEntryChange change in _pendingNames)
         {
             if (_random.OneIn(2))
             {
@@ -185,7 +185,7 @@ public sealed class SimulatedDisk : IFileSystem
         }
 
         Operation("mkdir", path);
-        Change(new NameChange(null, "", DirectoryAt(parent, path), NameOf(path), new SimulatedDirectory()));
+        Change(new DirectoryEntryChange(null, "", DirectoryAt(parent, path), NameOf(path), new SimulatedDirectory()));
     }
 
     /// <inheritdoc/>
@@ -197,7 +197,7 @@ public sealed class SimulatedDisk : IFileSystem
             throw Failure("rmdir", path, NotEmpty, "the directory is not empty");
         }
 
-        Change(new NameChange(DirectoryAt(ParentOf(path), path), NameOf(path), null, "", null));
+        Change(new DirectoryEntryChange(DirectoryAt(ParentOf(path), path), NameOf(path), null, "", null));
     }
 
     /// <inheritdoc/>
@@ -216,7 +216,7 @@ public sealed class SimulatedDisk : IFileSystem
             throw Failure("rename", from, named is SimulatedFile ? IsADirectory : NotEmpty, "a directory has that name");
         }
 
-        Change(new NameChange(DirectoryAt(ParentOf(from), from), NameOf(from), DirectoryAt(ParentOf(to), to), NameOf(to), named));
+        Change(new DirectoryEntryChange(DirectoryAt(ParentOf(from), from), NameOf(from), DirectoryAt(ParentOf(to), to), NameOf(to), named));
     }
 
     /// <inheritdoc/>
@@ -228,7 +228,7 @@ public sealed class SimulatedDisk : IFileSystem
             throw Failure("unlink", path, NoSuchFile, "no such file");
         }
 
-        Change(new NameChange(DirectoryAt(ParentOf(path), path), NameOf(path), null, "", null));
+        Change(new DirectoryEntryChange(DirectoryAt(ParentOf(path), path), NameOf(path), null, "", null));
     }
 
     /// <inheritdoc/>
@@ -247,7 +247,7 @@ public sealed class SimulatedDisk : IFileSystem
 
         DurableVersion++;
         SimulatedDirectory synced = DirectoryAt(directory, directory);
-        foreach (NameChange change in _pendingNames.ToArray())
+        foreach (DirectoryEntryChange change in _pendingNames.ToArray())
         {
             if (change.Synced(synced))
             {
@@ -339,11 +339,11 @@ public sealed class SimulatedDisk : IFileSystem
         Operation("open", path);
         CheckSpace("open", path, 1);
         SimulatedFile file = new();
-        Change(new NameChange(null, "", DirectoryAt(ParentOf(path), path), NameOf(path), file));
+        Change(new DirectoryEntryChange(null, "", DirectoryAt(ParentOf(path), path), NameOf(path), file));
         return file;
     }
 
-    private void Change(NameChange change)
+    private void Change(DirectoryEntryChange change)
     {
         change.Show();
         _pendingNames.Add(change);

@@ -14,7 +14,7 @@ internal sealed class DiskFault
     private const int QuotaExceeded = 122;
     private const int IoError = 5;
 
-    private readonly World _world;
+    private readonly SimulatedWorld _world;
     private readonly MembershipWorkload _membership;
     private readonly ClusterInvariants _invariants;
     private readonly RandomStream _random;
@@ -23,7 +23,7 @@ internal sealed class DiskFault
     // lost the marker of the log's durable end. Damage to the last synced data then looks like a torn tail.
     private readonly Dictionary<int, (long Committed, long Term, long SectorsLost)> _known = [];
 
-    public DiskFault(World world, MembershipWorkload membership, ClusterInvariants invariants)
+    public DiskFault(SimulatedWorld world, MembershipWorkload membership, ClusterInvariants invariants)
     {
         _world = world;
         _membership = membership;
@@ -78,7 +78,7 @@ internal sealed class DiskFault
             work();
 
             // If a disk error caused no exception, the process retried or ignored it. That is unsafe, because the disk's contents are unknown.
-            Require.That(machine.Disk.IoErrors == 0, $"the disk of {machine.Id} failed with EIO, but its node keeps running");
+            SimAssert.That(machine.Disk.IoErrors == 0, $"the disk of {machine.Id} failed with EIO, but its node keeps running");
             return true;
         }
         catch (SimulatedPowerCutException)
@@ -90,7 +90,7 @@ internal sealed class DiskFault
             // A node must keep running on a full disk, which fails only writes that need more space. An injected ENOSPC can also fail a sync, which leaves the
             // disk's contents unknown. So the node may stop after an injected ENOSPC.
             bool isPlanned = exception == machine.Disk.PlannedFailure;
-            Require.That(exception.Errno != NoSpace || isPlanned, $"{machine.Id} stops because its disk is full: {exception.Message}");
+            SimAssert.That(exception.Errno != NoSpace || isPlanned, $"{machine.Id} stops because its disk is full: {exception.Message}");
             _world.Coverage.Hit("log failed");
             _world.Coverage.Hit("log failed on a full disk", exception.Errno == NoSpace ? 1 : 0);
             machine.Kill($"exit code 4: {exception.Message}");
@@ -189,7 +189,7 @@ internal sealed class DiskFault
         long term = _invariants.DurableHardState(machine).Term;
         if (_random.OneIn(2))
         {
-            if (Damage.Inflict(machine.Disk, _random, ofSnapshot: _random.OneIn(2)) is { } rot)
+            if (DiskDamage.Inflict(machine.Disk, _random, ofSnapshot: _random.OneIn(2)) is { } rot)
             {
                 machine.IsDamaged = Print(machine, rot);
                 _world.Coverage.Hit("disk damaged in use");
@@ -201,12 +201,12 @@ internal sealed class DiskFault
         }
 
         machine.Kill("killed");
-        machine.IsDamaged = Damage.Inflict(machine.Disk, _random) is { } damage && Print(machine, damage);
+        machine.IsDamaged = DiskDamage.Inflict(machine.Disk, _random) is { } damage && Print(machine, damage);
         _membership.NoteDiskLoss();
         machine.Start();
         if (machine.IsUp)
         {
-            Require.That(
+            SimAssert.That(
                 machine.Replica!.Core.LastEntry.Index >= durable && machine.Replica.Core.Term >= term,
                 $"{machine.Id} keeps running with a log up to {machine.Replica.Core.LastEntry} in term {machine.Replica.Core.Term}, although {durable} was "
                     + $"durable in term {term} before its disk was damaged");
@@ -219,7 +219,7 @@ internal sealed class DiskFault
         if (_known.TryGetValue(machine.Number, out (long Committed, long Term, long SectorsLost) known) && known.SectorsLost == machine.Disk.SectorsLost)
         {
             (EntryId last, long term) = (machine.Replica!.Core.LastEntry, machine.Replica.Core.Term);
-            Require.That(
+            SimAssert.That(
                 last.Index >= known.Committed && term >= known.Term,
                 $"{machine.Id} starts with a log up to {last} in term {term}, although committed entry {known.Committed} was durable here in term "
                     + $"{known.Term} when its disk was damaged");
@@ -227,7 +227,7 @@ internal sealed class DiskFault
         }
     }
 
-    private bool Print(SimulatedMachine machine, Damage damage)
+    private bool Print(SimulatedMachine machine, DiskDamage damage)
     {
         _world.Trace.Print($"{machine.Id}'s disk is damaged: {damage.Description}");
         _world.Coverage.Hit("disk damaged");

@@ -11,13 +11,13 @@ namespace RaftStore.Simulation.Faults;
 /// false hash. The machine's state stays correct, so all invariants still apply.</summary>
 internal sealed class HashFault
 {
-    private readonly World _world;
+    private readonly SimulatedWorld _world;
     private readonly MembershipWorkload _membership;
     private readonly RandomStream _random;
     private SimulatedMachine? _victim;
     private RepairOperator? _repair;
 
-    public HashFault(World world, MembershipWorkload membership)
+    public HashFault(SimulatedWorld world, MembershipWorkload membership)
     {
         _world = world;
         _membership = membership;

@@ -10,10 +10,10 @@ namespace RaftStore.Simulation.Faults;
 /// which are not secret. The forged messages must not prevent elections; the second phase checks this.</summary>
 internal sealed class MessageFault
 {
-    private readonly World _world;
+    private readonly SimulatedWorld _world;
     private readonly RandomStream _random;
 
-    public MessageFault(World world)
+    public MessageFault(SimulatedWorld world)
     {
         _world = world;
         _random = new RandomStream(world.Seed, "intruder");
@@ -45,7 +45,7 @@ internal sealed class MessageFault
         }
 
         bool isForeign = _random.OneIn(2);
-        NodeId from = isForeign ? new NodeId(World.FirstForeignId + (uint)_random.Below(3)) : present[_random.Below(present.Count)].Id;
+        NodeId from = isForeign ? new NodeId(SimulatedWorld.FirstForeignId + (uint)_random.Below(3)) : present[_random.Below(present.Count)].Id;
         if (from == victim.Id)
         {
             return;

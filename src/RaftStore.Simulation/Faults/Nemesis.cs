@@ -6,10 +6,10 @@ namespace RaftStore.Simulation.Faults;
 /// <summary>Causes the faults in the run's profile, at random times, until the world is healed.</summary>
 internal sealed class Nemesis
 {
-    private readonly World _world;
+    private readonly SimulatedWorld _world;
     private readonly RandomStream _random;
 
-    public Nemesis(World world)
+    public Nemesis(SimulatedWorld world)
     {
         _world = world;
         _random = new RandomStream(world.Seed, "nemesis");

@@ -16,11 +16,11 @@ internal sealed class NetworkNemesis
     private const long MinBytesPerSecond = 100;
     private const long MaxBytesPerSecond = 400_000;
 
-    private readonly World _world;
+    private readonly SimulatedWorld _world;
     private readonly RandomStream _random;
     private readonly List<Action> _injectors = [];
 
-    public NetworkNemesis(World world)
+    public NetworkNemesis(SimulatedWorld world)
     {
         _world = world;
         _random = new RandomStream(world.Seed, "network nemesis");

@@ -8,7 +8,7 @@ namespace RaftStore.Simulation.Faults;
 /// <summary>Simulates an operator who repairs a quarantined machine. The operator may first try a restart, which does not help.</summary>
 internal sealed class RepairOperator
 {
-    private readonly World _world;
+    private readonly SimulatedWorld _world;
     private readonly MembershipWorkload _membership;
     private readonly RandomStream _random;
     private readonly SimulatedMachine _machine;
@@ -19,7 +19,7 @@ internal sealed class RepairOperator
 
     /// <summary>Creates the operator for one machine.</summary>
     /// <param name="isRight">Whether the machine's state looks correct to an operator who compares it with other machines.</param>
-    public RepairOperator(World world, MembershipWorkload membership, RandomStream random, SimulatedMachine machine, Func<bool> isRight)
+    public RepairOperator(SimulatedWorld world, MembershipWorkload membership, RandomStream random, SimulatedMachine machine, Func<bool> isRight)
     {
         _world = world;
         _membership = membership;
@@ -73,7 +73,7 @@ internal sealed class RepairOperator
         _machine.Kill("an operator restarts it");
         _machine.Start();
         bool isLost = _machine.Replica is { Status.Divergence: null };
-        Require.That(!isLost, $"{_machine.Id} was restarted and is no longer quarantined");
+        SimAssert.That(!isLost, $"{_machine.Id} was restarted and is no longer quarantined");
         _world.Coverage.Hit("quarantine survived a restart", _machine.IsUp ? 1 : 0);
     }
 
@@ -86,7 +86,7 @@ internal sealed class RepairOperator
         }
 
         bool isSameIncarnation = _incarnation == _machine.Incarnation;
-        Require.That(_isAsked || !isSameIncarnation, $"{_machine.Id} is no longer quarantined, but nobody asked for that");
+        SimAssert.That(_isAsked || !isSameIncarnation, $"{_machine.Id} is no longer quarantined, but nobody asked for that");
         _world.Coverage.Hit("quarantined node repaired", _isAsked && isSameIncarnation ? 1 : 0);
         IsOver = _isAsked;
         IsQuarantined = false;

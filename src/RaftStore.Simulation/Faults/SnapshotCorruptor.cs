@@ -87,7 +87,7 @@ internal static class SnapshotCorruptor
             offset += SnapshotFormat.KeyHeaderBytes + keyBytes;
             for (int i = 0; i < versions; i++)
             {
-                VersionStamp stamp = SnapshotFormat.ReadVersionHeader(content.AsSpan(offset), out int valueBytes);
+                VersionMetadata stamp = SnapshotFormat.ReadVersionHeader(content.AsSpan(offset), out int valueBytes);
                 yield return new ValueLocation(key, stamp, offset + SnapshotFormat.VersionHeaderBytes, valueBytes);
                 offset += SnapshotFormat.VersionHeaderBytes + valueBytes;
             }
@@ -112,7 +112,7 @@ internal static class SnapshotCorruptor
         return offset;
     }
 
-    private sealed record ValueLocation(ReadOnlyMemory<byte> Key, VersionStamp Stamp, int ValueOffset, int ValueBytes)
+    private sealed record ValueLocation(ReadOnlyMemory<byte> Key, VersionMetadata Stamp, int ValueOffset, int ValueBytes)
     {
         public string KeyText => Encoding.ASCII.GetString(Key.Span);
     }

@@ -14,7 +14,7 @@ internal sealed class StateFault
     /// <summary>The time limit for quarantining a machine whose state differs from the leader's at the same index. It starts at the last write.</summary>
     private const long FoundWithinUs = 10_000_000;
 
-    private readonly World _world;
+    private readonly SimulatedWorld _world;
     private readonly MembershipWorkload _membership;
     private readonly Workload _workload;
     private readonly InjectedCorruption _corruption;
@@ -22,7 +22,7 @@ internal sealed class StateFault
     private readonly List<RepairOperator> _repairs = [];
     private readonly SortedDictionary<int, long> _differsSinceUs = [];
 
-    public StateFault(World world, MembershipWorkload membership, Workload workload)
+    public StateFault(SimulatedWorld world, MembershipWorkload membership, Workload workload)
     {
         (_world, _membership, _workload, _corruption) = (world, membership, workload, workload.Invariants.Corruption);
         _random = new RandomStream(world.Seed, "state forger");
@@ -90,7 +90,7 @@ internal sealed class StateFault
         {
             bool isWrong = _corruption.IsIn(replica.View);
             _world.Coverage.Hit("corrupt state detected", isWrong ? 1 : 0);
-            Require.That(isWrong || _corruption.HasSpread || !report.HasMajority || machine == _corruption.Victim,
+            SimAssert.That(isWrong || _corruption.HasSpread || !report.HasMajority || machine == _corruption.Victim,
                 $"{machine.Id} has the correct state, but is quarantined because of a majority's report: {report}");
             _differsSinceUs.Remove(machine.Number);
             return;
@@ -107,7 +107,7 @@ internal sealed class StateFault
         else if (!_differsSinceUs.TryAdd(machine.Number, _world.Events.NowUs))
         {
             long sinceUs = _differsSinceUs[machine.Number];
-            Require.That(_world.Events.NowUs - sinceUs < FoundWithinUs,
+            SimAssert.That(_world.Events.NowUs - sinceUs < FoundWithinUs,
                 $"{machine.Id} has differed from its leader for {sinceUs / 1000} ms, and nobody has noticed");
         }
     }

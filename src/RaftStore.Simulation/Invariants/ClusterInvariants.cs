@@ -7,11 +7,11 @@ using RaftStore.Simulation.Tracing;
 namespace RaftStore.Simulation.Invariants;
 
 /// <summary>Invariants that are checked after every step. Messages are checked by <see cref="MessageInvariants"/>, <see cref="ResendInvariants"/> and
-/// <see cref="ReadInvariants"/>. <see cref="LogInvariants"/> checks logs, and <see cref="DurabilityInvariants"/> checks disks. <see cref="BoundInvariants"/>
-/// checks limits, and <see cref="ProgressInvariants"/> checks the durable and match indexes.</summary>
+/// <see cref="ReadInvariants"/>. <see cref="LogInvariants"/> checks logs, and <see cref="DurabilityInvariants"/> checks disks.
+/// <see cref="ResourceLimitInvariants"/> checks limits, and <see cref="ProgressInvariants"/> checks the durable and match indexes.</summary>
 internal sealed class ClusterInvariants
 {
-    private readonly World _world;
+    private readonly SimulatedWorld _world;
     private readonly MessageInvariants _messages;
     private readonly ReadInvariants _reads = new();
     private readonly ResendInvariants _resends;
@@ -24,7 +24,7 @@ internal sealed class ClusterInvariants
     private readonly Dictionary<NodeId, ObservedStatus> _last = [];
     private readonly Dictionary<NodeId, (long Taken, long Installed, DamagedSnapshot? Damaged)> _snapshots = [];
 
-    public ClusterInvariants(World world)
+    public ClusterInvariants(SimulatedWorld world)
     {
         _world = world;
         Corruption = new InjectedCorruption(world);
@@ -57,7 +57,7 @@ internal sealed class ClusterInvariants
     public void FrameSent(NodeId from, NodeId to, PeerChannel channel, byte[] frame)
     {
         string? error = new FrameDecoder(_world.Cluster, to).TryDecode(from, channel, frame, out Message? message);
-        Require.That(error is null, $"{from} sends {to} a frame that it cannot read: {error}");
+        SimAssert.That(error is null, $"{from} sends {to} a frame that it cannot read: {error}");
         _world.Trace.Note(Crc32C.Compute(frame));
         Coverage.Hit("response to a forwarded write sent again", message is ForwardResponse && channel == PeerChannel.Control ? 1 : 0);
         _messages.Sent(_world.Machine(from)!, message!);
@@ -92,7 +92,7 @@ internal sealed class ClusterInvariants
     /// <summary>Called when a starting node has read its disk.</summary>
     public void Recovered(NodeId id, RecoveredNode recovered)
     {
-        BoundInvariants.CheckStart(id, recovered);
+        ResourceLimitInvariants.CheckStart(id, recovered);
         long snapshotIndex = recovered.Start.Snapshots.Latest?.Metadata.LastIncluded.Index ?? 0;
         Coverage.Hit("start applied entries while reading them", recovered.Start.Initial.Applied.Index > snapshotIndex ? 1 : 0);
         Coverage.Hit("torn tail recovered", recovered.Found.TornBytes > 0 ? 1 : 0);
@@ -117,14 +117,14 @@ internal sealed class ClusterInvariants
         RaftNode core = machine.Replica!.Core;
         ObservedStatus before = _last.GetValueOrDefault(machine.Id);
         Kv.Reads.KvView? view = machine.Replica.View;
-        Require.That(view is not null || core.Role == RaftRole.Follower, $"{machine.Id} is {core.Role} of term {core.Term} while it has no state");
+        SimAssert.That(view is not null || core.Role == RaftRole.Follower, $"{machine.Id} is {core.Role} of term {core.Term} while it has no state");
 
         // While a snapshot is loading, the node has no state to observe. Keep the earlier values for the next check.
         ObservedStatus now = view is null
             ? before with { Role = core.Role, Term = core.Term, Commit = core.CommitIndex }
             : new(core.Role, core.Term, core.CommitIndex, core.AppliedIndex, view.AppliedIndex, view.Revision, view.CompactedRevision);
         NoteSnapshots(machine);
-        BoundInvariants.Check(machine);
+        ResourceLimitInvariants.Check(machine);
         _progress.AfterIteration(machine);
         if (core.IsInContactWithLeader && core.Leader.IsNone)
         {
@@ -181,21 +181,21 @@ internal sealed class ClusterInvariants
     // the values that depend on it, but not below their durable values. The Started method checks that case.
     private static void CheckMonotony(NodeId id, ObservedStatus before, ObservedStatus now)
     {
-        Require.That(now.Term >= before.Term, $"{id} goes back from term {before.Term} to {now.Term}");
-        Require.That(now.Commit >= before.Commit, $"{id} goes back from commit index {before.Commit} to {now.Commit}");
-        Require.That(now.Applied >= before.Applied && now.ViewIndex >= before.ViewIndex,
+        SimAssert.That(now.Term >= before.Term, $"{id} goes back from term {before.Term} to {now.Term}");
+        SimAssert.That(now.Commit >= before.Commit, $"{id} goes back from commit index {before.Commit} to {now.Commit}");
+        SimAssert.That(now.Applied >= before.Applied && now.ViewIndex >= before.ViewIndex,
             $"{id} goes back from applied index {before.Applied}/{before.ViewIndex} to {now.Applied}/{now.ViewIndex}");
-        Require.That(now.Revision >= before.Revision, $"{id} goes back from revision {before.Revision} to {now.Revision}");
-        Require.That(now.Compacted >= before.Compacted, $"{id} goes back from compacted revision {before.Compacted} to {now.Compacted}");
+        SimAssert.That(now.Revision >= before.Revision, $"{id} goes back from revision {before.Revision} to {now.Revision}");
+        SimAssert.That(now.Compacted >= before.Compacted, $"{id} goes back from compacted revision {before.Compacted} to {now.Compacted}");
     }
 
     // A node applies only committed entries, and commits only entries that it has. Its own disk may be behind: see DurabilityInvariants.AppliedEarly.
     private static void CheckOrder(NodeId id, RaftNode core, ObservedStatus now)
     {
-        Require.That(now.Commit <= core.LastEntry.Index, $"{id} has commit index {now.Commit} in a log that ends in {core.LastEntry}");
-        Require.That(now.Applied <= now.Commit, $"{id} applied {now.Applied} with commit index {now.Commit}");
-        Require.That(core.DurableIndex <= core.LastEntry.Index, $"{id} has {core.DurableIndex} durable of a log that ends in {core.LastEntry}");
-        Require.That(now.ViewIndex == now.Applied, $"{id} shows index {now.ViewIndex}, but handed out {now.Applied}");
+        SimAssert.That(now.Commit <= core.LastEntry.Index, $"{id} has commit index {now.Commit} in a log that ends in {core.LastEntry}");
+        SimAssert.That(now.Applied <= now.Commit, $"{id} applied {now.Applied} with commit index {now.Commit}");
+        SimAssert.That(core.DurableIndex <= core.LastEntry.Index, $"{id} has {core.DurableIndex} durable of a log that ends in {core.LastEntry}");
+        SimAssert.That(now.ViewIndex == now.Applied, $"{id} shows index {now.ViewIndex}, but handed out {now.Applied}");
     }
 
     private void NoteSnapshots(SimulatedMachine machine)
@@ -210,7 +210,7 @@ internal sealed class ClusterInvariants
 
         if (now.Damaged is not null && now.Damaged != before.Damaged)
         {
-            Require.That(machine.IsDamaged,
+            SimAssert.That(machine.IsDamaged,
                 $"{machine.Id} finds snapshot {now.Damaged.LastIncluded} damaged, although nothing damaged it: {now.Damaged.Reason}");
             Coverage.Hit("snapshot rotted in use and is replaced");
         }
@@ -255,7 +255,7 @@ internal sealed class ClusterInvariants
         if (now.Role == RaftRole.Leader)
         {
             // I1: at most one leader per term, ever.
-            Require.That(_leaders.TryAdd(now.Term, machine.Id) || _leaders[now.Term] == machine.Id,
+            SimAssert.That(_leaders.TryAdd(now.Term, machine.Id) || _leaders[now.Term] == machine.Id,
                 $"{_leaders[now.Term]} and {machine.Id} both lead term {now.Term}");
             Coverage.Hit($"leader elected among {machine.Replica!.Core.Configuration.VoterIds.Length} voters");
             _logs.BecameLeader(machine);
@@ -278,7 +278,7 @@ internal sealed class ClusterInvariants
         }
         else
         {
-            Require.That(_hashes[index] == hash,
+            SimAssert.That(_hashes[index] == hash,
                 $"{id} has state hash {view.Hash} at index {index}, but another node had {_hashes[index].ToString("x32", CultureInfo.InvariantCulture)}");
         }
     }

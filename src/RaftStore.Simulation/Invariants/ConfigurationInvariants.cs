@@ -7,16 +7,16 @@ namespace RaftStore.Simulation.Invariants;
 /// <summary>Invariants of the membership.</summary>
 internal sealed class ConfigurationInvariants
 {
-    private readonly World _world;
+    private readonly SimulatedWorld _world;
     private readonly ClusterInvariants _invariants;
     private readonly SortedList<long, Configuration> _committed = [];
     private readonly Dictionary<NodeId, string> _names = [];
-    private readonly Dictionary<NodeId, LastSeen> _seen = [];
+    private readonly Dictionary<NodeId, ObservedMembership> _seen = [];
     private readonly SortedSet<string> _neverAdded = new(StringComparer.Ordinal);
     private readonly HashSet<string> _told = new(StringComparer.Ordinal);
     private long _committedTerm;
 
-    public ConfigurationInvariants(World world, ClusterInvariants invariants)
+    public ConfigurationInvariants(SimulatedWorld world, ClusterInvariants invariants)
     {
         _world = world;
         _invariants = invariants;
@@ -29,7 +29,8 @@ internal sealed class ConfigurationInvariants
     public (long Index, Configuration Configuration) Committed { get; private set; }
 
     /// <summary>The configuration that was last active on the given member's machine, even if the machine is now down.</summary>
-    public (long Index, Configuration Configuration)? LastOf(NodeId id) => _seen.TryGetValue(id, out LastSeen? seen) ? (seen.Index, seen.Configuration) : null;
+    public (long Index, Configuration Configuration)? LastOf(NodeId id) =>
+        _seen.TryGetValue(id, out ObservedMembership? seen) ? (seen.Index, seen.Configuration) : null;
 
     /// <summary>Called when a batch with a configuration is committed. The commit happened in the given term or earlier.</summary>
     public void Commit(EntryBatch batch, long term)
@@ -37,7 +38,7 @@ internal sealed class ConfigurationInvariants
         foreach (Entry entry in batch)
         {
             Configuration? configuration = ConfigurationCodec.TryDecode(entry.Payload);
-            Require.That(configuration is not null, $"entry {entry.Id} is committed as a configuration, but is not one");
+            SimAssert.That(configuration is not null, $"entry {entry.Id} is committed as a configuration, but is not one");
             Commit(entry.Id.Index, configuration!);
             _committedTerm = term;
         }
@@ -55,7 +56,7 @@ internal sealed class ConfigurationInvariants
     public void AfterIteration(SimulatedMachine machine)
     {
         RaftNode core = machine.Replica!.Core;
-        LastSeen before = _seen[machine.Id];
+        ObservedMembership before = _seen[machine.Id];
         bool isSame = before.Role == core.Role && before.Term == core.Term && before.Commit == core.CommitIndex && before.Index == core.ConfigurationIndex
             && before.AppliedIndex == core.AppliedIndex && ReferenceEquals(before.Applied, core.AppliedConfiguration);
         if (isSame)
@@ -63,7 +64,7 @@ internal sealed class ConfigurationInvariants
             return;
         }
 
-        LastSeen now = Look(machine);
+        ObservedMembership now = Look(machine);
         _seen[machine.Id] = now;
         if (now.Role == RaftRole.Leader)
         {
@@ -85,7 +86,7 @@ internal sealed class ConfigurationInvariants
         RaftNode core = machine.Replica!.Core;
         _invariants.Coverage.Hit("learner led until a voter could", core.Configuration.IsLearner(machine.Id) ? 1 : 0);
         bool isRemoved = core.Term > _committedTerm && Committed.Configuration.WasRemoved(machine.Id);
-        Require.That(!isRemoved, $"{machine.Id} leads term {core.Term}, although entry {Committed.Index}, which removed it, is committed");
+        SimAssert.That(!isRemoved, $"{machine.Id} leads term {core.Term}, although entry {Committed.Index}, which removed it, is committed");
         CheckMajorities(core.Configuration, id => id == machine.Id || hasVoted(id),
             () => $"{machine.Id} leads term {core.Term} without the votes of a majority");
     }
@@ -97,18 +98,18 @@ internal sealed class ConfigurationInvariants
         bool isGone = now.WasRemoved(outcome.Member);
         switch (change)
         {
-            case AddLearner add when outcome.Result == AdminResult.Done:
-                Require.That(isGone || now.Find(outcome.Member)?.Name == add.Name,
+            case LearnerAddition add when outcome.Result == AdminResult.Done:
+                SimAssert.That(isGone || now.Find(outcome.Member)?.Name == add.Name,
                     $"{add.Name} was reported added as member {outcome.Member}, but {Describe(now)} is committed");
                 break;
-            case AddLearner { Instance: 0 } add when outcome.Result is not (AdminResult.Done or AdminResult.Unknown):
+            case LearnerAddition { Instance: 0 } add when outcome.Result is not (AdminResult.Done or AdminResult.Unknown):
                 _neverAdded.Add(add.Name);
                 break;
-            case RemoveMember when outcome.Result == AdminResult.Done:
-                Require.That(isGone, $"{outcome.Member} was reported removed, but {Describe(now)} is committed");
+            case MemberRemoval when outcome.Result == AdminResult.Done:
+                SimAssert.That(isGone, $"{outcome.Member} was reported removed, but {Describe(now)} is committed");
                 break;
-            case PromoteLearner when outcome.Result == AdminResult.Done:
-                Require.That(isGone || now.IsVoter(outcome.Member), $"{outcome.Member} was reported promoted, but {Describe(now)} is committed");
+            case LearnerPromotion when outcome.Result == AdminResult.Done:
+                SimAssert.That(isGone || now.IsVoter(outcome.Member), $"{outcome.Member} was reported promoted, but {Describe(now)} is committed");
                 break;
         }
     }
@@ -116,7 +117,7 @@ internal sealed class ConfigurationInvariants
     /// <summary>Checks that a snapshot contains the configuration as of its last entry.</summary>
     public void CheckSnapshot(NodeId holder, SnapshotMetadata snapshot)
     {
-        Require.That(
+        SimAssert.That(
             IsOf(snapshot.LastIncluded.Index, snapshot.Configuration, holder),
             $"{holder} has a snapshot of entry {snapshot.LastIncluded} with {Describe(snapshot.Configuration)}, but "
                 + $"{Describe(At(snapshot.LastIncluded.Index))} was in force");
@@ -124,7 +125,7 @@ internal sealed class ConfigurationInvariants
 
     /// <summary>True if a machine's newly installed snapshot changed its applied configuration.</summary>
     public bool HasNewMembers(SimulatedMachine machine)
-        => _seen.TryGetValue(machine.Id, out LastSeen? before) && !AreEqual(before.Applied, machine.Replica!.Core.AppliedConfiguration);
+        => _seen.TryGetValue(machine.Id, out ObservedMembership? before) && !AreEqual(before.Applied, machine.Replica!.Core.AppliedConfiguration);
 
     /// <summary>True if the configuration in the machine's new snapshot came from an installed snapshot, not from the machine's log.</summary>
     public bool IsOfSecondGeneration(SimulatedMachine machine)
@@ -136,10 +137,11 @@ internal sealed class ConfigurationInvariants
             + $"{(configuration.Learners.IsEmpty ? "no learners" : $"learners {string.Join(',', configuration.Learners.Select(learner => learner.Id))}")}, "
             + $"next id {configuration.NextId}";
 
-    private static LastSeen Look(SimulatedMachine machine)
+    private static ObservedMembership Look(SimulatedMachine machine)
     {
         RaftNode core = machine.Replica!.Core;
-        return new LastSeen(core.Role, core.Term, core.CommitIndex, core.ConfigurationIndex, core.Configuration, core.AppliedIndex, core.AppliedConfiguration);
+        return new ObservedMembership(
+            core.Role, core.Term, core.CommitIndex, core.ConfigurationIndex, core.Configuration, core.AppliedIndex, core.AppliedConfiguration);
     }
 
     private void Commit(long index, Configuration configuration)
@@ -153,12 +155,12 @@ internal sealed class ConfigurationInvariants
         {
             // Ids are never reused: a committed id always stands for the same name.
             string first = _names.GetValueOrDefault(member.Id, member.Name);
-            Require.That(first == member.Name, $"entry {index} gives the id {member.Id} to {member.Name}, although it belonged to {first}");
+            SimAssert.That(first == member.Name, $"entry {index} gives the id {member.Id} to {member.Name}, although it belonged to {first}");
             _names[member.Id] = member.Name;
-            Require.That(!_neverAdded.Contains(member.Name),
+            SimAssert.That(!_neverAdded.Contains(member.Name),
                 $"entry {index} adds {member.Name}, although the caller was told that it was not added");
             bool isVoter = configuration.IsVoter(member.Id) && index > 0;
-            Require.That(!isVoter || _world.Machine(member.Id) is not null || _world.InitialMembers.IsVoter(member.Id),
+            SimAssert.That(!isVoter || _world.Machine(member.Id) is not null || _world.InitialMembers.IsVoter(member.Id),
                 $"entry {index} makes {member.Id} a voter, although it was never started");
         }
 
@@ -182,12 +184,12 @@ internal sealed class ConfigurationInvariants
     }
 
     // Checks that the leader's commits and membership changes since the last check were allowed.
-    private void CheckLeader(SimulatedMachine machine, LastSeen before, LastSeen now)
+    private void CheckLeader(SimulatedMachine machine, ObservedMembership before, ObservedMembership now)
     {
         NodeId id = machine.Id;
         RaftNode core = machine.Replica!.Core;
         bool mayLead = now.Configuration.IsVoter(id) || now.Index > now.Commit || core.Log.TermAt(now.Commit) != now.Term;
-        Require.That(mayLead,
+        SimAssert.That(mayLead,
             $"{id} leads term {now.Term} without a vote, although entry {now.Commit} of that term is committed, as are the members of entry {now.Index}");
         if (before.Role != RaftRole.Leader || before.Term != now.Term)
         {
@@ -203,9 +205,9 @@ internal sealed class ConfigurationInvariants
 
         if (now.Index > before.Index)
         {
-            Require.That(core.Log.TermAt(now.Commit) == now.Term,
+            SimAssert.That(core.Log.TermAt(now.Commit) == now.Term,
                 $"{id} appends the configuration of entry {now.Index} with {now.Commit} committed, which is not of its term {now.Term}");
-            Require.That(before.Index <= now.Commit,
+            SimAssert.That(before.Index <= now.Commit,
                 $"{id} appends the configuration of entry {now.Index} while that of entry {before.Index} is not committed");
             CheckStep(id, now.Index, before.Configuration, now.Configuration);
         }
@@ -217,15 +219,15 @@ internal sealed class ConfigurationInvariants
         bool isStep = before.IsJoint
             ? !now.IsJoint && now.VoterIds.SequenceEqual(before.VoterIds)
             : now.IsJoint ? now.OutgoingIds.SequenceEqual(before.VoterIds) : now.VoterIds.SequenceEqual(before.VoterIds);
-        Require.That(isStep, $"entry {index} at {id} changes {Describe(before)} to {Describe(now)}, which is not a step of joint consensus");
-        Require.That(now.NextId >= before.NextId, $"entry {index} at {id} lowers the next id from {before.NextId} to {now.NextId}");
+        SimAssert.That(isStep, $"entry {index} at {id} changes {Describe(before)} to {Describe(now)}, which is not a step of joint consensus");
+        SimAssert.That(now.NextId >= before.NextId, $"entry {index} at {id} lowers the next id from {before.NextId} to {now.NextId}");
         foreach (Member member in now.Members)
         {
-            Require.That(before.IsMember(member.Id) || member.Id >= before.NextId,
+            SimAssert.That(before.IsMember(member.Id) || member.Id >= before.NextId,
                 $"{id} reuses the id {member.Id} in entry {index}, although the next one is {before.NextId}");
         }
 
-        Require.That(DoQuorumsMeet(before, now),
+        SimAssert.That(DoQuorumsMeet(before, now),
             $"entry {index} at {id} changes {Describe(before)} to {Describe(now)}: each can decide without the other");
     }
 
@@ -266,7 +268,7 @@ internal sealed class ConfigurationInvariants
     }
 
     private static void CheckMajorities(Configuration configuration, Func<NodeId, bool> agrees, Func<string> broken)
-        => Require.That(Decides(configuration, agrees),
+        => SimAssert.That(Decides(configuration, agrees),
             $"{broken()}: of {Describe(configuration)} only {string.Join(',', configuration.AllVoterIds.Where(agrees))}");
 
     // For a machine that is down, the durable image shows whether it had the entry. A wiped or damaged disk is assumed to have had the entry.
@@ -291,7 +293,7 @@ internal sealed class ConfigurationInvariants
     private void CheckApplied(NodeId id, SimulatedMachine machine)
     {
         RaftNode core = machine.Replica!.Core;
-        Require.That(
+        SimAssert.That(
             IsOf(core.AppliedIndex, core.AppliedConfiguration, id),
             $"{id} has {Describe(core.AppliedConfiguration)} at index {core.AppliedIndex}, but {Describe(At(core.AppliedIndex))} was committed");
     }
@@ -318,7 +320,7 @@ internal sealed class ConfigurationInvariants
     private static bool AreEqual(Configuration one, Configuration other)
         => ReferenceEquals(one, other) || ConfigurationCodec.Encode(one).AsSpan().SequenceEqual(ConfigurationCodec.Encode(other));
 
-    private void NoteCoverage(NodeId id, LastSeen before, LastSeen now)
+    private void NoteCoverage(NodeId id, ObservedMembership before, ObservedMembership now)
     {
         _invariants.Coverage.Hit("joint configuration entered", now.Configuration.IsJoint && !before.Configuration.IsJoint ? 1 : 0);
         _invariants.Coverage.Hit("uncommitted change reverted", now.Index < before.Index ? 1 : 0);
@@ -334,5 +336,6 @@ internal sealed class ConfigurationInvariants
         }
     }
 
-    private sealed record LastSeen(RaftRole Role, long Term, long Commit, long Index, Configuration Configuration, long AppliedIndex, Configuration Applied);
+    private sealed record ObservedMembership(
+        RaftRole Role, long Term, long Commit, long Index, Configuration Configuration, long AppliedIndex, Configuration Applied);
 }

@@ -12,10 +12,10 @@ internal sealed class DamageInvariants
 {
     private const long MaxEveryUs = 8_000_000;
 
-    private readonly World _world;
+    private readonly SimulatedWorld _world;
     private readonly RandomStream _random;
 
-    public DamageInvariants(World world)
+    public DamageInvariants(SimulatedWorld world)
     {
         _world = world;
         _random = new RandomStream(world.Seed, "damage");
@@ -39,7 +39,7 @@ internal sealed class DamageInvariants
     private void Try(SimulatedMachine machine)
     {
         SimulatedDisk harmed = machine.Disk.CopyAsSeen();
-        if (Damage.Inflict(harmed, _random) is not { } damage)
+        if (DiskDamage.Inflict(harmed, _random) is not { } damage)
         {
             return;
         }
@@ -53,30 +53,30 @@ internal sealed class DamageInvariants
         catch (DataDirectoryException refusal)
         {
             bool isNamed = refusal.Path.StartsWith(SimulatedMachine.DataPath, StringComparison.Ordinal);
-            Require.That(isNamed && refusal.Message.Contains(refusal.Path, StringComparison.Ordinal),
+            SimAssert.That(isNamed && refusal.Message.Contains(refusal.Path, StringComparison.Ordinal),
                 $"{damage} is refused without naming a file: {refusal.Message}");
             _world.Coverage.Hit($"damaged {damage.Region} refused");
             return;
         }
 
         string which = $"{damage} on a copy of the disk of {machine.Id}";
-        Require.That(found.Start.HardState == whole.Start.HardState,
+        SimAssert.That(found.Start.HardState == whole.Start.HardState,
             $"{which}: startup finds {found.Start.HardState}, not {whole.Start.HardState}");
 
         // Part of the unacknowledged tail of the log may be lost, together with the commit indexes recorded there.
         bool isSameState = found.StateHash == whole.StateHash || found.Start.Applied.Index < whole.Start.Applied.Index;
-        Require.That(
+        SimAssert.That(
             found.Start.Base == whole.Start.Base && isSameState,
                 $"{which}: startup begins after {found.Start.Base} with state {found.StateHash}, not after {whole.Start.Base} with {whole.StateHash}");
         long durable = machine.Replica!.Core.DurableIndex;
-        Require.That(found.LastIndex >= durable,
+        SimAssert.That(found.LastIndex >= durable,
             $"{which}: startup finds the log up to {found.LastIndex}, although {durable} was known to be durable");
         for (int place = 0; place < found.Start.Batches.Count; place++)
         {
             // Compare the bytes, because a matching checksum does not prove that the whole record is intact.
             EntryBatch batch = found.Start.Batches[place];
             bool isSame = batch.Bytes.Span.SequenceEqual(whole.Start.Batches[place].Bytes.Span);
-            Require.That(isSame, $"{which}: startup finds {batch} in place of {whole.Start.Batches[place]}");
+            SimAssert.That(isSame, $"{which}: startup finds {batch} in place of {whole.Start.Batches[place]}");
         }
 
         _world.Coverage.Hit($"damaged {damage.Region} repaired or harmless");

@@ -14,14 +14,14 @@ internal sealed class DurabilityInvariants
     /// <summary>Reading a durable image costs far more than a step, so only one in this many entries is checked.</summary>
     private const int CheckedOneIn = 8;
 
-    private readonly World _world;
+    private readonly SimulatedWorld _world;
     private readonly ConfigurationInvariants _configurations;
     private readonly RandomStream _random;
     private readonly Dictionary<int, DurableStateReader> _readers = [];
     private readonly Dictionary<int, (long Version, long LastIndex)> _ends = [];
     private readonly SortedSet<(long Revision, long Index)> _states = [(1, 0)];
 
-    public DurabilityInvariants(World world, ConfigurationInvariants configurations)
+    public DurabilityInvariants(SimulatedWorld world, ConfigurationInvariants configurations)
     {
         _world = world;
         _configurations = configurations;
@@ -71,7 +71,7 @@ internal sealed class DurabilityInvariants
         bool isSafe = ConfigurationInvariants.Decides(committed, Holds) || _world.Machines.Any(machine => !machine.Id.IsNone
             && _configurations.LastOf(machine.Id) is (long last, { } configuration) && last > committedIndex
                 && ConfigurationInvariants.Decides(configuration, Holds));
-        Require.That(isSafe,
+        SimAssert.That(isSafe,
             $"{what}, but out of {ConfigurationInvariants.Describe(committed)} only the disks of "
             + $"{string.Join(',', holders.Where(one => one.Value).Select(one => one.Key))} hold entry {index}");
     }
@@ -88,7 +88,7 @@ internal sealed class DurabilityInvariants
         RecoveredLog onDisk = Inspect(machine);
         RaftNode core = machine.Replica!.Core;
         EntryId last = LastOf(onDisk);
-        Require.That(core.LastEntry == last, $"{machine.Id} starts with a log that ends in {core.LastEntry}, although its disk's ends in {last}");
+        SimAssert.That(core.LastEntry == last, $"{machine.Id} starts with a log that ends in {core.LastEntry}, although its disk's ends in {last}");
     }
 
     /// <summary>Checks the configuration in a snapshot that a machine has just taken.</summary>
@@ -145,7 +145,7 @@ internal sealed class DurabilityInvariants
     private static EntryId LastOf(RecoveredLog log) => log.Batches.Count == 0 ? log.Base : log.Batches[^1].Last;
 
     // Scans the log as startup does, but writes nothing. This runs every few acknowledgements, so it must be much cheaper than a startup.
-    private LogEndReader Read(SimulatedMachine machine)
+    private LiveLogReader Read(SimulatedMachine machine)
     {
         if (!_readers.TryGetValue(machine.Number, out DurableStateReader? reader))
         {
@@ -155,7 +155,7 @@ internal sealed class DurabilityInvariants
         try
         {
             reader.Look(machine.Disk);
-            Require.That(machine.Disk.Durable.FileExists($"{SimulatedMachine.DataPath}/identity.json"),
+            SimAssert.That(machine.Disk.Durable.FileExists($"{SimulatedMachine.DataPath}/identity.json"),
                 $"the disk of {machine.Id} does not name its node");
             return reader.Log;
         }

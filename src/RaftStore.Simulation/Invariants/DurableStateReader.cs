@@ -12,7 +12,7 @@ internal sealed class DurableStateReader
     private const string SnapshotPath = $"{SimulatedMachine.DataPath}/snapshots";
 
     private readonly ClusterId _cluster;
-    private readonly LogEndReader _log;
+    private readonly LiveLogReader _log;
     private Dictionary<string, DurableImage> _images = new(StringComparer.Ordinal);
     private IReadOnlyList<string> _snapshots = [];
     private SnapshotFile? _latest;
@@ -21,11 +21,11 @@ internal sealed class DurableStateReader
     public DurableStateReader(ClusterId cluster)
     {
         _cluster = cluster;
-        _log = new LogEndReader(WalPath, cluster);
+        _log = new LiveLogReader(WalPath, cluster);
     }
 
     /// <summary>The log at the last read.</summary>
-    public LogEndReader Log => _log;
+    public LiveLogReader Log => _log;
 
     /// <summary>Reads the durable image.</summary>
     /// <exception cref="DataDirectoryException">A node would refuse to start from this image. The next read starts from scratch.</exception>

@@ -19,7 +19,7 @@ internal sealed record CorruptVersion(string Key, long ModRevision)
 /// <summary>Tracks a value that a fault has corrupted in one machine's state.</summary>
 /// <remarks>The corrupted value is known, so every wrong state and every wrong response can be recognised. Those states and responses are exempt only from the
 /// checks of state equality and linearizability. The value can reach another machine only in a snapshot from a corrupted leader.</remarks>
-internal sealed class InjectedCorruption(World world)
+internal sealed class InjectedCorruption(SimulatedWorld world)
 {
     private bool _hasLed;
 
@@ -40,7 +40,7 @@ internal sealed class InjectedCorruption(World world)
             return false;
         }
 
-        using StoreLock.Scope scope = view.Versions.Lock.Read();
+        using StoreLock.LockScope scope = view.Versions.Lock.Read();
         byte[] key = Encoding.ASCII.GetBytes(Version.Key);
 
         // A version that the state has dropped may still be in memory.
@@ -59,7 +59,7 @@ internal sealed class InjectedCorruption(World world)
         if (machine != Victim && !HasSpread)
         {
             HasSpread = true;
-            Require.That(_hasLed, $"the corrupt value of {Victim!.Id} is in the state of {machine.Id}, although it has not led");
+            SimAssert.That(_hasLed, $"the corrupt value of {Victim!.Id} is in the state of {machine.Id}, although it has not led");
             world.Trace.Print($"{machine.Id} has received the corrupt state in a snapshot");
             world.Coverage.Hit("corrupt state spread by a leader's snapshot");
         }
@@ -76,7 +76,7 @@ internal sealed class InjectedCorruption(World world)
             return false;
         }
 
-        Require.That(_hasLed || IsIn(machine.Replica!.View), $"{machine.Id} returns the corrupt value {value}, although its state is correct");
+        SimAssert.That(_hasLed || IsIn(machine.Replica!.View), $"{machine.Id} returns the corrupt value {value}, although its state is correct");
         world.Coverage.Hit("corrupt value served before the corruption was detected");
         return true;
     }

@@ -7,7 +7,7 @@ namespace RaftStore.Simulation.Invariants;
 /// <summary>Invariants of the logs in memory.</summary>
 internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationInvariants configurations, ModelInvariants model)
 {
-    private readonly Dictionary<(long FirstIndex, long Term), KnownBatch> _known = [];
+    private readonly Dictionary<(long FirstIndex, long Term), ObservedBatch> _known = [];
     private readonly Dictionary<EntryId, EntryBatch> _byEnd = [];
     private readonly SortedDictionary<long, CommittedBatch> _committed = [];
     private readonly Dictionary<NodeId, ObservedLog> _seen = [];
@@ -52,7 +52,7 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
             }
 
             bool isThere = firstIndex <= log.Last.Index && log[log.PositionOf(firstIndex)].Crc == committed.Batch.Crc;
-            Require.That(isThere,
+            SimAssert.That(isThere,
                 $"{machine.Id} leads term {core.Term} without {committed.Batch}, which was committed in term {committed.Term}; its log ends in {log.Last}");
         }
     }
@@ -71,15 +71,15 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
     // I2: entries with the same index and term have the same batch and the same previous entry. By induction, the logs match up to that entry.
     private void CheckMatching(NodeId id, EntryBatch batch, EntryId before)
     {
-        KnownBatch here = new(batch.LastIndex, batch.Crc, before);
+        ObservedBatch here = new(batch.LastIndex, batch.Crc, before);
         if (_known.TryAdd((batch.FirstIndex, batch.Term), here))
         {
             _byEnd[batch.Last] = batch;
         }
         else
         {
-            KnownBatch there = _known[(batch.FirstIndex, batch.Term)];
-            Require.That(there == here,
+            ObservedBatch there = _known[(batch.FirstIndex, batch.Term)];
+            SimAssert.That(there == here,
                 $"{id} holds {batch} with checksum {batch.Crc:x8} after {before}, but elsewhere it ended in {there.LastIndex} with checksum "
                 + $"{there.Crc:x8} after {there.Before}");
         }
@@ -95,7 +95,7 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         {
             if (_committed.TryGetValue(batch.FirstIndex, out CommittedBatch? first))
             {
-                Require.That(first.Batch.Crc == batch.Crc, $"{id} commits {batch}, but {first.Batch} was committed there");
+                SimAssert.That(first.Batch.Crc == batch.Crc, $"{id} commits {batch}, but {first.Batch} was committed there");
                 break;
             }
 
@@ -133,7 +133,7 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         // For an entry covered by a snapshot, the disk reports the snapshot's term, which is never lower. A replaced entry would have a lower term.
         seen.Durable = durable;
         long onDisk = invariants.DurableTermAt(machine, durable.Index);
-        Require.That(onDisk >= durable.Term,
+        SimAssert.That(onDisk >= durable.Term,
             $"{machine.Id} considers {durable} durable, but its disk holds {(onDisk < 0 ? "nothing" : $"term {onDisk}")}");
         if (durable == core.LastEntry)
         {
@@ -182,5 +182,5 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
 
     private sealed record CommittedBatch(EntryBatch Batch, long Term);
 
-    private readonly record struct KnownBatch(long LastIndex, uint Crc, EntryId Before);
+    private readonly record struct ObservedBatch(long LastIndex, uint Crc, EntryId Before);
 }

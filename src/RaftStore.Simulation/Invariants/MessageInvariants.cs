@@ -38,7 +38,7 @@ internal sealed class MessageInvariants(ClusterInvariants invariants)
                 break;
             case AppendEntriesResponse { Success: true } response:
                 // I9: a follower never acknowledges entries that are not durable.
-                Require.That(response.MatchIndex <= sender.Replica!.Core.DurableIndex,
+                SimAssert.That(response.MatchIndex <= sender.Replica!.Core.DurableIndex,
                     $"{sender.Id} acknowledges {response.MatchIndex} with {sender.Replica.Core.DurableIndex} durable");
                 Spoke(sender, response.Term);
                 break;
@@ -56,7 +56,7 @@ internal sealed class MessageInvariants(ClusterInvariants invariants)
     {
         long term = machine.Replica!.Core.Term;
         long spoken = _termSpoken.GetValueOrDefault(machine.Id);
-        Require.That(term >= spoken, $"{machine.Id} starts in term {term}, although it voted or acknowledged in term {spoken}");
+        SimAssert.That(term >= spoken, $"{machine.Id} starts in term {term}, although it voted or acknowledged in term {spoken}");
         if (!machine.IsDamaged)
         {
             StartedWithVote(machine, invariants.DurableHardState(machine));
@@ -69,7 +69,7 @@ internal sealed class MessageInvariants(ClusterInvariants invariants)
     // A removed server must not disrupt the cluster: a voter that has applied the removal does not respond to that server's vote requests. The check uses the
     // applied configuration, because the voter may have delayed a response that it created earlier.
     private static void NotForRemoved(SimulatedMachine sender, NodeId candidate)
-        => Require.That(
+        => SimAssert.That(
             !sender.Replica!.Status.AppliedConfiguration.WasRemoved(candidate),
             $"{sender.Id} responds to the campaign of {candidate}, although it applied the entry that removed {candidate}");
 
@@ -78,14 +78,14 @@ internal sealed class MessageInvariants(ClusterInvariants invariants)
     {
         if (_votes.TryGetValue((machine.Id, found.Term), out NodeId given))
         {
-            Require.That(found.VotedFor == given,
+            SimAssert.That(found.VotedFor == given,
                 $"{machine.Id} starts with its vote of term {found.Term} given to {found.VotedFor}, although it voted for {given}");
         }
         else
         {
-            bool wasAsked = found.VotedFor.IsNone || found.VotedFor == machine.Id || found.VotedFor.Value >= World.FirstForeignId
+            bool wasAsked = found.VotedFor.IsNone || found.VotedFor == machine.Id || found.VotedFor.Value >= SimulatedWorld.FirstForeignId
                 || HasVoted(found.VotedFor, found.Term, found.VotedFor);
-            Require.That(wasAsked, $"{machine.Id} starts with its vote of term {found.Term} given to {found.VotedFor}, who never asked for it");
+            SimAssert.That(wasAsked, $"{machine.Id} starts with its vote of term {found.Term} given to {found.VotedFor}, who never asked for it");
         }
     }
 
@@ -96,7 +96,7 @@ internal sealed class MessageInvariants(ClusterInvariants invariants)
         if (!_votes.TryAdd((voter, term), candidate))
         {
             NodeId first = _votes[(voter, term)];
-            Require.That(first == candidate, $"{voter} votes for {candidate} in term {term}, after voting for {first}");
+            SimAssert.That(first == candidate, $"{voter} votes for {candidate} in term {term}, after voting for {first}");
             return;
         }
 
@@ -106,7 +106,7 @@ internal sealed class MessageInvariants(ClusterInvariants invariants)
         }
 
         HardState durable = invariants.DurableHardState(machine);
-        Require.That(
+        SimAssert.That(
             durable.Term > term || (durable.Term == term && durable.VotedFor == candidate),
             $"{voter} votes for {candidate} in term {term}, but its disk holds a vote for {durable.VotedFor} in term {durable.Term}");
     }

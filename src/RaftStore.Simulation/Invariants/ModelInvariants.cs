@@ -20,7 +20,7 @@ internal sealed class ModelInvariants(ClusterInvariants invariants)
     /// <summary>The last entry that is known to be committed.</summary>
     public long Index => _entries.Count - 1;
 
-    public ModelKeys Keys => _store.Keys;
+    public ModelKeyspace Keys => _store.Keys;
 
     /// <summary>A real store for settings changes, which the model does not support. It is created lazily, so that the run catches its exceptions.</summary>
     private KvStore Settings => field ??= new();
@@ -31,7 +31,7 @@ internal sealed class ModelInvariants(ClusterInvariants invariants)
     /// <summary>Called once for each committed batch, in order.</summary>
     public void Commit(EntryBatch batch)
     {
-        Require.That(batch.FirstIndex == Index + 1, $"{batch} is committed, but the model has entries up to {Index}");
+        SimAssert.That(batch.FirstIndex == Index + 1, $"{batch} is committed, but the model has entries up to {Index}");
         foreach (Entry entry in batch)
         {
             ModelResult response = entry.Kind == EntryKind.Command && !entry.Payload.IsEmpty ? Apply(entry, batch.ClusterTimeMs) : default;
@@ -53,19 +53,19 @@ internal sealed class ModelInvariants(ClusterInvariants invariants)
             return;
         }
 
-        Require.That(view.Revision == Keys.Revision, $"{id} is at revision {view.Revision} after entry {Index}, but the model at {Keys.Revision}");
+        SimAssert.That(view.Revision == Keys.Revision, $"{id} is at revision {view.Revision} after entry {Index}, but the model at {Keys.Revision}");
         LeasesView leases = view.Table<LeasesView>();
         int count = 0;
         foreach (KvLease lease in leases.All)
         {
             long? endMs = _store.Leases.GetValueOrDefault(lease.Id)?.EndMs;
-            Require.That(leases.EndOf(lease) == endMs, $"{id} ends lease {lease.Id} at {leases.EndOf(lease)} ms, but the model at {endMs ?? 0}");
+            SimAssert.That(leases.EndOf(lease) == endMs, $"{id} ends lease {lease.Id} at {leases.EndOf(lease)} ms, but the model at {endMs ?? 0}");
             count++;
         }
 
-        Require.That(count == _store.Leases.Count, $"{id} has {count} leases after entry {Index}, but the model has {_store.Leases.Count}");
+        SimAssert.That(count == _store.Leases.Count, $"{id} has {count} leases after entry {Index}, but the model has {_store.Leases.Count}");
         IEnumerable<(long, long)> claims = view.Table<LocksView>().All(ModelStore.LockName).Select(claim => (claim.Lease, claim.Token));
-        Require.That(claims.SequenceEqual(_store.Claims),
+        SimAssert.That(claims.SequenceEqual(_store.Claims),
             $"{id} has the claims [{string.Join(", ", claims)}] after entry {Index}, but the model has [{string.Join(", ", _store.Claims)}]");
         invariants.Coverage.Hit("state compared with the model");
     }
@@ -84,7 +84,7 @@ internal sealed class ModelInvariants(ClusterInvariants invariants)
         foreach ((SimulatedRequest request, long after, ModelResult response) in _responses)
         {
             uint crc = Crc32C.Compute(request.Command);
-            Require.That(_entries.FindIndex((int)after + 1, entry => entry.Crc == crc && entry.Response == response) > 0,
+            SimAssert.That(_entries.FindIndex((int)after + 1, entry => entry.Crc == crc && entry.Response == response) > 0,
                 $"'{request.Value}', sent after entry {after}, got a response that the model never gave: {response}");
         }
 

@@ -32,9 +32,9 @@ internal sealed class ProgressInvariants
         long durable = core.DurableIndex;
         if (durable < seen.Durable)
         {
-            Require.That(core.Truncations > seen.Truncations,
+            SimAssert.That(core.Truncations > seen.Truncations,
                 $"{id} goes back from durable index {seen.Durable} to {durable}, but nothing was removed from its log");
-            Require.That(durable >= Math.Min(seen.Durable, seen.Commit),
+            SimAssert.That(durable >= Math.Min(seen.Durable, seen.Commit),
                 $"{id} goes back from durable index {seen.Durable} to {durable}, although it knew {seen.Commit} to be committed");
         }
 
@@ -50,11 +50,11 @@ internal sealed class ProgressInvariants
         for (int place = 0; place < followers.Length; place++)
         {
             Progress follower = followers[place];
-            Require.That(follower.MatchIndex <= core.LastEntry.Index,
+            SimAssert.That(follower.MatchIndex <= core.LastEntry.Index,
                 $"{id} considers {follower.MatchIndex} durable on {follower.Id}, but its own log ends in {core.LastEntry}");
             isSameList = isSameList && seen.Matches[place].Id == follower.Id;
             long before = isSameList ? seen.Matches[place].Index : isSameTerm ? seen.MatchOf(follower.Id) : 0;
-            Require.That(follower.MatchIndex >= before,
+            SimAssert.That(follower.MatchIndex >= before,
                 $"{id} lowers the match index of {follower.Id} from {before} to {follower.MatchIndex} in term {core.Term}");
         }
 

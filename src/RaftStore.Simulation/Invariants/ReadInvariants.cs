@@ -26,7 +26,7 @@ internal sealed class ReadInvariants
         {
             case ReadIndexRequest request:
                 // A late response to one request must not be mistaken for the response to another.
-                Require.That(_ids.Add((request.From, request.Id.Value)),
+                SimAssert.That(_ids.Add((request.From, request.Id.Value)),
                     $"{sender.Id} asks for a read index under the id {request.Id.Value}, which it used before");
                 _asked.Add((request.From, request.Id.Value), new ReadStart(_messages, _committed));
                 break;
@@ -45,13 +45,13 @@ internal sealed class ReadInvariants
 
     private void Check(SimulatedMachine leader, ReadIndexResponse response, ReadStart asked)
     {
-        Require.That(
+        SimAssert.That(
             response.Index >= asked.Committed,
             $"{leader.Id} responds to a read of {response.To} with index {response.Index}, although {asked.Committed} was committed when it was asked");
         Configuration configuration = leader.Replica!.Core.Configuration;
         bool isConfirmed = HasMajority(configuration.VoterIds, response, asked.Message)
             && (!configuration.IsJoint || HasMajority(configuration.OutgoingIds, response, asked.Message));
-        Require.That(isConfirmed,
+        SimAssert.That(isConfirmed,
             $"{leader.Id} responds to a read of {response.To} in term {response.Term} before a majority has confirmed it after the read began");
     }
 

@@ -7,7 +7,7 @@ namespace RaftStore.Simulation.Invariants;
 
 /// <summary>Tests recovery from quorum loss on one member's disk. At the end of a run, the product's own recovery runs in place on a copy of the durable image,
 /// while the power is cut at random operations.</summary>
-internal sealed class RecoveryInvariants(World world)
+internal sealed class RecoveryInvariants(SimulatedWorld world)
 {
     private const long RaiseBy = 1_000_000;
 
@@ -32,7 +32,7 @@ internal sealed class RecoveryInvariants(World world)
 
         SimulatedMachine lost = up[_random.Below(up.Length)];
         SimulatedDisk disk = lost.Disk.CopyDurable();
-        NewCluster plan = new(new ClusterId(world.Cluster.Value ^ 2), lost.Name, lost.Address, lost.Replica!.View!.AppliedIndex + RaiseBy,
+        RestoredCluster plan = new(new ClusterId(world.Cluster.Value ^ 2), lost.Name, lost.Address, lost.Replica!.View!.AppliedIndex + RaiseBy,
             lost.Replica.View.Revision + RaiseBy);
         for (int cuts = 0; !TryRecover(lost, disk, plan, isCut: cuts < MaxCuts); cuts++)
         {
@@ -47,7 +47,7 @@ internal sealed class RecoveryInvariants(World world)
     }
 
     // Runs the steps of "raftstore recover"; the caller retries after each power cut. Returns false if the power was cut.
-    private bool TryRecover(SimulatedMachine lost, SimulatedDisk disk, NewCluster plan, bool isCut)
+    private bool TryRecover(SimulatedMachine lost, SimulatedDisk disk, RestoredCluster plan, bool isCut)
     {
         disk.CutPowerAfter(isCut ? _random.Between(1, MaxOperations) : -1);
         try
@@ -73,7 +73,7 @@ internal sealed class RecoveryInvariants(World world)
         }
     }
 
-    private static void CheckOldOrNew(SimulatedMachine lost, SimulatedDisk disk, NewCluster plan)
+    private static void CheckOldOrNew(SimulatedMachine lost, SimulatedDisk disk, RestoredCluster plan)
     {
         bool isNew;
         using (DataDirectory directory = DataDirectory.Open(disk, SimulatedMachine.DataPath))
@@ -94,26 +94,26 @@ internal sealed class RecoveryInvariants(World world)
     private static void CheckOld(SimulatedMachine lost, QuorumLossRecovery state)
     {
         (long revision, string hash) = (state.Store.Current.Revision, state.Store.Current.Hash);
-        Require.That(
+        SimAssert.That(
             revision == lost.Replica!.View!.Revision && hash == lost.Replica.View.Hash,
             $"the disk of {lost.Id} holds revision {revision} with hash {hash}, but its node showed {lost.Replica.View.Revision} with "
                 + $"{lost.Replica.View.Hash}");
     }
 
-    private static void CheckNew(SimulatedMachine lost, SimulatedDisk disk, NewCluster plan)
+    private static void CheckNew(SimulatedMachine lost, SimulatedDisk disk, RestoredCluster plan)
     {
         using DataDirectory directory = DataDirectory.Open(disk, SimulatedMachine.DataPath);
-        Require.That(directory.Identity is { State: BootstrapPhase.Formed } identity && identity.Cluster == plan.Cluster,
+        SimAssert.That(directory.Identity is { State: BootstrapPhase.Formed } identity && identity.Cluster == plan.Cluster,
             $"{lost.Id} was recovered, but its directory belongs to {directory.Identity}");
         RecoveredNode recovered = NodeRecovery.Recover(disk, directory, directory.Identity!, SimulatedMachine.Wal, nowMs: 0, () => 0);
         using WriteAheadLog log = recovered.Log;
         long revision = lost.Replica!.View!.Revision + RaiseBy;
         long found = recovered.Start.Store.Current.Revision;
-        Require.That(found == revision, $"{lost.Id} was recovered at revision {found}, not at {revision}");
+        SimAssert.That(found == revision, $"{lost.Id} was recovered at revision {found}, not at {revision}");
     }
 
     // Checks that the recovery archived the old data as a valid data directory.
-    private static void CheckAside(SimulatedMachine lost, SimulatedDisk disk, NewCluster plan)
+    private static void CheckAside(SimulatedMachine lost, SimulatedDisk disk, RestoredCluster plan)
     {
         string aside;
         using (DataDirectory directory = DataDirectory.Open(disk, SimulatedMachine.DataPath))

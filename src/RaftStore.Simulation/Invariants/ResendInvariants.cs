@@ -6,7 +6,7 @@ namespace RaftStore.Simulation.Invariants;
 /// <summary>A leader resends an entry to a follower only if the entry may have been lost. Slow links, paused processes and full windows lose nothing. If a
 /// leader resent entries whenever a follower is silent, the duplicates would saturate a slow link. A leader sends a snapshot only if its log no longer has the
 /// needed entries.</summary>
-internal sealed class ResendInvariants(World world, ClusterInvariants invariants)
+internal sealed class ResendInvariants(SimulatedWorld world, ClusterInvariants invariants)
 {
     /// <summary>How long resends are allowed after a fault. A follower rejects all appends after a lost append, and the rejection may arrive late.</summary>
     private const long MaxRoundTripUs = 3_000_000;
@@ -41,7 +41,7 @@ internal sealed class ResendInvariants(World world, ClusterInvariants invariants
 
             // The leader may repeat a chunk of an installed snapshot until the follower's response arrives.
             bool hasArrived = follower.Core.CommitIndex >= chunk.Snapshot.LastIncluded.Index;
-            Require.That(
+            SimAssert.That(
                 follower.Core.CommitIndex < baseIndex || hasArrived,
                 $"{chunk.From} sends {chunk.To} a snapshot, although its log on disk begins after {baseIndex} and {chunk.To} has committed "
                     + $"{follower.Core.CommitIndex}");
@@ -63,7 +63,7 @@ internal sealed class ResendInvariants(World world, ClusterInvariants invariants
             {
                 bool isOrdered = world.Network.Faults.IsOrdered;
                 bool mayBeLost = !isOrdered || before.Dropped != dropped || LastFaultUs(way) >= before.AtUs - MaxRoundTripUs;
-                Require.That(mayBeLost,
+                SimAssert.That(mayBeLost,
                     $"{append.From} sends {batch} to {append.To} again after {(world.Events.NowUs - before.AtUs) / 1000} ms, although nothing was lost "
                     + $"between them");
                 invariants.Coverage.Hit("entry sent again after a loss", isOrdered ? 1 : 0);

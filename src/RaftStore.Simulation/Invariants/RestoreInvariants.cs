@@ -14,17 +14,17 @@ internal static class RestoreInvariants
     private const string Place = "/restored";
     private const int MaxOperations = 50;
 
-    public static void Check(World world, RandomStream random, SimulatedDisk disk, Func<KvStore> load, long term)
+    public static void Check(SimulatedWorld world, RandomStream random, SimulatedDisk disk, Func<KvStore> load, long term)
     {
         KvView backup = load().Current;
         long revision = backup.Revision + RaiseBy;
-        NewCluster plan = new(new ClusterId(world.Cluster.Value ^ 4), "restored", "restored:1", backup.AppliedIndex + RaiseBy, revision);
+        RestoredCluster plan = new(new ClusterId(world.Cluster.Value ^ 4), "restored", "restored:1", backup.AppliedIndex + RaiseBy, revision);
         disk.CutPowerAfter(random.Between(1, MaxOperations));
         try
         {
             plan.Write(disk, Place, load(), term);
             disk.CutPowerAfter(-1);
-            Require.That(RevisionIn(disk) == revision, $"a backup was restored to revision {RevisionIn(disk)}, not to {revision}");
+            SimAssert.That(RevisionIn(disk) == revision, $"a backup was restored to revision {RevisionIn(disk)}, not to {revision}");
             world.Coverage.Hit("backup restored");
         }
         catch (SimulatedPowerCutException)
@@ -40,7 +40,7 @@ internal static class RestoreInvariants
     {
         try
         {
-            Require.That(RevisionIn(disk) is var left && (left is null || left == revision),
+            SimAssert.That(RevisionIn(disk) is var left && (left is null || left == revision),
                 $"a restore to revision {revision} met a power cut, but what it left has revision {RevisionIn(disk)}");
         }
         catch (DataDirectoryException)

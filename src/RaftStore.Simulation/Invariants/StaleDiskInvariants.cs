@@ -10,7 +10,7 @@ namespace RaftStore.Simulation.Invariants;
 /// <summary>Checks a node whose disk was restored from an older copy. A heartbeat may reveal that the copy lacks acknowledged entries. The node must then stop
 /// before it sends anything. If the node does not know the leader, it stops only after a long time without a leader. The check starts these nodes outside the
 /// run, on copies of live disks, and forwards the original machines' heartbeats to them.</summary>
-internal sealed class StaleDiskInvariants(World world)
+internal sealed class StaleDiskInvariants(SimulatedWorld world)
 {
     private const int CopiesOneIn = 200;
 
@@ -72,12 +72,12 @@ internal sealed class StaleDiskInvariants(World world)
             }
 
             string? error = shadow.Replica.Receive(heartbeat.From, PeerChannel.Control, frame);
-            Require.That(error is null, $"{machine.Id} on an older copy of its disk refuses a frame of {heartbeat.From}: {error}");
+            SimAssert.That(error is null, $"{machine.Id} on an older copy of its disk refuses a frame of {heartbeat.From}: {error}");
             shadow.Replica.RunOnce(atMs);
         }
         catch (LostEntriesException)
         {
-            Require.That(shadow.FramesSent == 0 || !isKnown,
+            SimAssert.That(shadow.FramesSent == 0 || !isKnown,
                 $"{which}, sent {shadow.FramesSent} frames before it noticed that {heartbeat.From} remembers entry {heartbeat.LeaderCommit}");
             world.Coverage.Hit("older copy of a disk noticed");
             return;
@@ -92,7 +92,7 @@ internal sealed class StaleDiskInvariants(World world)
         private readonly DataDirectory _directory;
         private readonly RecoveredNode _recovered;
 
-        public ShadowNode(World world, SimulatedMachine machine, SimulatedDisk disk)
+        public ShadowNode(SimulatedWorld world, SimulatedMachine machine, SimulatedDisk disk)
         {
             _directory = DataDirectory.Open(disk, SimulatedMachine.DataPath);
             _recovered = NodeRecovery.Recover(disk, _directory, machine.Identity!, SimulatedMachine.Wal, machine.NowMs, () => world.Events.NowUs);

@@ -7,7 +7,7 @@ namespace RaftStore.Simulation.Machines;
 
 /// <summary>Simulates the time spent applying entries. A simulated event takes no time, so the event loop's clock is advanced by the duration of the state
 /// machine's work. The next iteration waits until virtual time has caught up.</summary>
-internal sealed class ApplyDelay(World world, SimulatedMachine machine)
+internal sealed class ApplyDelay(SimulatedWorld world, SimulatedMachine machine)
 {
     private readonly int _usPerStep = world.Profile.ApplyUsPerStep;
     private bool _isRunning;
@@ -38,7 +38,7 @@ internal sealed class ApplyDelay(World world, SimulatedMachine machine)
 
         // The event loop may check its clock just before the limit and then apply one more entry. Allow for that entry's put and dropped versions.
         long mostUs = Applier.SliceUs + ((2 + Applier.VersionsAtOnce) * _usPerStep);
-        Require.That(spentUs <= mostUs, $"{machine.Id} applies for {spentUs} µs without looking at its inputs, but the limit is {mostUs} µs");
+        SimAssert.That(spentUs <= mostUs, $"{machine.Id} applies for {spentUs} µs without looking at its inputs, but the limit is {mostUs} µs");
         if (replica.HasWork)
         {
             world.Coverage.Hit("event loop checked its inputs while applying");

@@ -8,7 +8,7 @@ internal sealed class MachineWorkers
 {
     private const long MaxStallUs = 3_000_000;
 
-    private readonly World _world;
+    private readonly SimulatedWorld _world;
     private readonly SimulatedMachine _machine;
     private readonly RandomStream _diskTimes;
     private readonly Action _runLog;
@@ -17,7 +17,7 @@ internal sealed class MachineWorkers
     private bool _isSnapshotScheduled;
     private bool _isFetchScheduled;
 
-    public MachineWorkers(World world, SimulatedMachine machine)
+    public MachineWorkers(SimulatedWorld world, SimulatedMachine machine)
     {
         _world = world;
         _machine = machine;

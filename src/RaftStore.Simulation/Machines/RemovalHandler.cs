@@ -11,12 +11,12 @@ internal sealed class RemovalHandler
     /// <summary>On average, one peer connection is reopened every this many ticks (three seconds).</summary>
     private const int DialOneInTicks = 300;
 
-    private readonly World _world;
+    private readonly SimulatedWorld _world;
     private readonly SimulatedMachine _machine;
     private readonly RandomStream _random;
     private bool _isBegun;
 
-    public RemovalHandler(World world, SimulatedMachine machine)
+    public RemovalHandler(SimulatedWorld world, SimulatedMachine machine)
     {
         _world = world;
         _machine = machine;

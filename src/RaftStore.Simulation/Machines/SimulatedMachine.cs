@@ -20,7 +20,7 @@ internal sealed class SimulatedMachine : IPeerTransport
     private const long MaxLoopStallUs = 30_000;
 
     private const long TickUs = 10_000;
-    private readonly World _world;
+    private readonly SimulatedWorld _world;
     private readonly RandomStream _random;
     private readonly RandomStream _loopTimes;
     private readonly MachineWorkers _workers;
@@ -35,12 +35,12 @@ internal sealed class SimulatedMachine : IPeerTransport
     /// <param name="number">The machine's number in the world, from 1.</param>
     /// <param name="name">Its name; null to derive it from the number.</param>
     /// <param name="address">Where peers reach it; null to derive it from the number.</param>
-    public SimulatedMachine(World world, int number, string? name, string? address)
+    public SimulatedMachine(SimulatedWorld world, int number, string? name, string? address)
     {
         _world = world;
         Number = number;
-        Name = name ?? World.NameOf(number);
-        Address = address ?? World.AddressOf(number);
+        Name = name ?? SimulatedWorld.NameOf(number);
+        Address = address ?? SimulatedWorld.AddressOf(number);
         _random = new RandomStream(world.Seed, $"machine {number}");
         _loopTimes = new RandomStream(world.Seed, $"pump times {number}");
         _workers = new MachineWorkers(world, this);

@@ -23,7 +23,7 @@ internal sealed class AdminOperation
 
     /// <summary>Asks a running node to change the membership.</summary>
     public static AdminOperation Change(SimulatedMachine machine, MembershipChange change, long timeoutMs, Action<AdminOutcome> ended)
-        => new(machine, change is RemoveMember or PromoteLearner, machine.Replica!.ChangeMembershipAsync(change, machine.NowMs + timeoutMs), ended);
+        => new(machine, change is MemberRemoval or LearnerPromotion, machine.Replica!.ChangeMembershipAsync(change, machine.NowMs + timeoutMs), ended);
 
     /// <summary>Asks a running node to transfer leadership.</summary>
     public static AdminOperation Transfer(SimulatedMachine machine, NodeId target, long timeoutMs, Action<AdminOutcome> ended)

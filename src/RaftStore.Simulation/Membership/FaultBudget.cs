@@ -8,12 +8,12 @@ namespace RaftStore.Simulation.Membership;
 /// automatically. A joint configuration needs a quorum of both voter sets. So a stuck cluster always indicates a bug.</summary>
 internal sealed class FaultBudget
 {
-    private readonly World _world;
+    private readonly SimulatedWorld _world;
     private readonly MembershipWorkload _membership;
     private readonly ClusterInvariants _invariants;
     private readonly RandomStream _random;
 
-    public FaultBudget(World world, MembershipWorkload membership, ClusterInvariants invariants)
+    public FaultBudget(SimulatedWorld world, MembershipWorkload membership, ClusterInvariants invariants)
     {
         _world = world;
         _membership = membership;

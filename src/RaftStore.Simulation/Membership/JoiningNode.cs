@@ -14,7 +14,7 @@ internal sealed class JoiningNode
     /// <summary>In one out of this many successful joins, the machine loses power before it gets the response, and retries later.</summary>
     private const int ForgetOneIn = 4;
 
-    private readonly World _world;
+    private readonly SimulatedWorld _world;
     private readonly MembershipWorkload _membership;
     private readonly ClusterInvariants _invariants;
     private readonly SimulatedMachine _machine;
@@ -23,8 +23,8 @@ internal sealed class JoiningNode
     private readonly Func<RandomStream, SimulatedMachine?> _drawAsked;
     private NodeId _replaces;
 
-    public JoiningNode(World world, MembershipWorkload membership, ClusterInvariants invariants, SimulatedMachine machine, bool autoPromote, NodeId replaces,
-        Func<RandomStream, SimulatedMachine?> drawAsked)
+    public JoiningNode(SimulatedWorld world, MembershipWorkload membership, ClusterInvariants invariants, SimulatedMachine machine, bool autoPromote,
+        NodeId replaces, Func<RandomStream, SimulatedMachine?> drawAsked)
     {
         _world = world;
         _membership = membership;
@@ -61,8 +61,8 @@ internal sealed class JoiningNode
 
         // If this is a retry, or an operator has already added the node, update the existing member.
         MembershipChange change = present is not null && (members.IsLearner(present.Id) || present.Instance == instance)
-            ? new UpdateMember(present.Id, _machine.Address, null, instance)
-            : new AddLearner(_machine.Name, _machine.Address, string.Empty, _autoPromote, _replaces, instance);
+            ? new MemberUpdate(present.Id, _machine.Address, null, instance)
+            : new LearnerAddition(_machine.Name, _machine.Address, string.Empty, _autoPromote, _replaces, instance);
         _membership.Run(AdminOperation.Change(asked, change, TimeoutMs, outcome => OnResponse(change, outcome)));
     }
 

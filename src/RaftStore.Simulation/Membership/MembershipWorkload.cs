@@ -15,17 +15,17 @@ internal sealed class MembershipWorkload
     /// the time for which a paused leader can keep both its leadership and the queued request.</summary>
     private const long LingerUs = 3_000_000;
 
-    private readonly World _world;
+    private readonly SimulatedWorld _world;
     private readonly ClusterInvariants _invariants;
     private readonly RandomStream _random;
     private readonly List<AdminOperation> _operations = [];
     private readonly List<JoiningNode> _joiners = [];
-    private readonly List<Operator> _operators = [];
+    private readonly List<SimulatedOperator> _operators = [];
     private readonly RacingOperator _racing;
     private long _votersQuietFromUs = -1;
     private long _wipedUs = -LingerUs;
 
-    public MembershipWorkload(World world, ClusterInvariants invariants)
+    public MembershipWorkload(SimulatedWorld world, ClusterInvariants invariants)
     {
         _world = world;
         _invariants = invariants;
@@ -34,7 +34,7 @@ internal sealed class MembershipWorkload
         _racing = new RacingOperator(world, this, invariants);
         for (int i = 0; i < Operators; i++)
         {
-            _operators.Add(new Operator(world, this, invariants, i));
+            _operators.Add(new SimulatedOperator(world, this, invariants, i));
         }
     }
 
@@ -75,7 +75,7 @@ internal sealed class MembershipWorkload
     {
         if (isLearner && _world.DrawRunning(_random) is { } asked)
         {
-            Run(AdminOperation.Change(asked, new RemoveMember(member, Force: false), timeoutMs: 3_000, _ => { }));
+            Run(AdminOperation.Change(asked, new MemberRemoval(member, Force: false), timeoutMs: 3_000, _ => { }));
         }
     }
 
@@ -185,7 +185,7 @@ internal sealed class MembershipWorkload
             }
 
             BootstrapAction action = empty.Next().Action;
-            Require.That(action == BootstrapAction.Stop,
+            SimAssert.That(action == BootstrapAction.Stop,
                 $"{name} has lost its disk, meets {other.Name} of a formed cluster, and chooses {action}");
             _world.Coverage.Hit("wiped initial member refused");
         }

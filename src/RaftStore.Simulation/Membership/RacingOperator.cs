@@ -11,12 +11,12 @@ internal sealed class RacingOperator
 {
     private const int AsksOneIn = 3;
 
-    private readonly World _world;
+    private readonly SimulatedWorld _world;
     private readonly MembershipWorkload _membership;
     private readonly ClusterInvariants _invariants;
     private readonly RandomStream _random;
 
-    public RacingOperator(World world, MembershipWorkload membership, ClusterInvariants invariants)
+    public RacingOperator(SimulatedWorld world, MembershipWorkload membership, ClusterInvariants invariants)
     {
         _world = world;
         _membership = membership;
@@ -46,7 +46,7 @@ internal sealed class RacingOperator
     {
         Member any = members.Members[_random.Below(members.Members.Length)];
         return _random.OneIn(2) && _membership.Budget.CanRemove(any.Id) && !_membership.IsDiskLossRecent
-            ? new RemoveMember(any.Id, Force: false)
-            : new UpdateMember(any.Id, null, $"http://hurry-{_random.Below(100)}", null);
+            ? new MemberRemoval(any.Id, Force: false)
+            : new MemberUpdate(any.Id, null, $"http://hurry-{_random.Below(100)}", null);
     }
 }

@@ -23,7 +23,7 @@ internal sealed class ModelStore(Coverage coverage)
     private long _nextLease;
     private long _expiryTerm;
 
-    public ModelKeys Keys { get; } = new();
+    public ModelKeyspace Keys { get; } = new();
 
     public Dictionary<long, ModelLease> Leases { get; } = [];
 
@@ -68,7 +68,7 @@ internal sealed class ModelStore(Coverage coverage)
     {
         { Condition.Kind: KvConditionKind.NotExists } when Keys.Find(put.Key) is not null => KvStatus.ConditionFailed,
         { KeepsValue: true } when Keys.Find(put.Key) is null => KvStatus.KeyNotFound,
-        { Lease.Kind: PutLeaseKind.Existing } when !Leases.ContainsKey(put.Lease.Number) => KvStatus.LeaseNotFound,
+        { Lease.Kind: LeaseBindingKind.Existing } when !Leases.ContainsKey(put.Lease.Number) => KvStatus.LeaseNotFound,
         _ => null,
     };
 
@@ -80,7 +80,7 @@ internal sealed class ModelStore(Coverage coverage)
         }
 
         KvItem was = Keys.Find(put.Key).GetValueOrDefault();
-        long lease = put.Lease.IsNew ? Grant(put.Lease.Number, isSingleKey: true) : put.Lease.Kind == PutLeaseKind.Kept ? was.Lease : put.Lease.Number;
+        long lease = put.Lease.IsNew ? Grant(put.Lease.Number, isSingleKey: true) : put.Lease.Kind == LeaseBindingKind.Kept ? was.Lease : put.Lease.Number;
         if (lease != was.Lease)
         {
             DropOwnLease(was);

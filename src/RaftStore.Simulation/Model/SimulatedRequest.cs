@@ -24,7 +24,7 @@ internal enum RequestKind
     /// <summary>Changes a setting; involves no key.</summary>
     ChangeSettings,
 
-    /// <summary>A request that <see cref="Coordination"/> checks. It touches no key that the other kinds of requests use.</summary>
+    /// <summary>A request that <see cref="CoordinationWorkload"/> checks. It touches no key that the other kinds of requests use.</summary>
     Coordinate,
 }
 

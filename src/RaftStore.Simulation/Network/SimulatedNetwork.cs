@@ -15,7 +15,7 @@ public sealed class SimulatedNetwork
     private readonly EventHeap _events;
     private readonly RandomStream _random;
     private readonly Action<NodeId, NodeId, PeerChannel, byte[]> _deliver;
-    private readonly Dictionary<(NodeId From, NodeId To), Link> _links = [];
+    private readonly Dictionary<(NodeId From, NodeId To), SimulatedLink> _links = [];
     private readonly List<Partition> _raised = [];
 
     /// <summary>Creates a network that passes arriving frames to <paramref name="deliver"/> (from, to, channel, frame).</summary>
@@ -70,7 +70,7 @@ public sealed class SimulatedNetwork
     public void Restarted(NodeId id)
     {
         // The order does not matter, since each link changes independently.
-        foreach (((NodeId from, NodeId to), Link link) in _links)
+        foreach (((NodeId from, NodeId to), SimulatedLink link) in _links)
         {
             if (from == id || to == id)
             {
@@ -87,7 +87,7 @@ public sealed class SimulatedNetwork
             Clear(_raised[^1]);
         }
 
-        foreach (Link link in _links.Values)
+        foreach (SimulatedLink link in _links.Values)
         {
             link.BytesPerSecond = 0;
             MakeAnew(link);
@@ -104,8 +104,8 @@ public sealed class SimulatedNetwork
     /// <returns>False if the frame was refused because the link's bandwidth is limited and its queue is full.</returns>
     public bool Send(NodeId from, NodeId to, PeerChannel channel, PeerFrame frame)
     {
-        Link link = LinkOf(from, to);
-        Link.Connection connection = link.Connections[(int)channel];
+        SimulatedLink link = LinkOf(from, to);
+        SimulatedLink.Connection connection = link.Connections[(int)channel];
         byte[] bytes = Flatten(frame);
         Sent?.Invoke(from, to, channel, bytes);
         Counts.Sent++;
@@ -168,7 +168,7 @@ public sealed class SimulatedNetwork
     }
 
     // Computes how long the frame takes to leave the sender. Returns false if the link's queue is full.
-    private bool TryLeave(Link link, Link.Connection connection, int lengthBytes, out long waitUs)
+    private bool TryLeave(SimulatedLink link, SimulatedLink.Connection connection, int lengthBytes, out long waitUs)
     {
         waitUs = 0;
         if (link.BytesPerSecond == 0)
@@ -195,7 +195,7 @@ public sealed class SimulatedNetwork
         return _random.PerMille(Faults.SlowPerMille) ? delayUs + _random.Between(0, MaxSlowUs) : delayUs;
     }
 
-    private void Schedule(Link link, NodeId from, NodeId to, PeerChannel channel, byte[] bytes, long atUs) => _events.At(atUs, () =>
+    private void Schedule(SimulatedLink link, NodeId from, NodeId to, PeerChannel channel, byte[] bytes, long atUs) => _events.At(atUs, () =>
     {
         if (link.Partitions > 0)
         {
@@ -207,9 +207,9 @@ public sealed class SimulatedNetwork
         _deliver(from, to, channel, bytes);
     });
 
-    private void Trouble(Link link) => link.LastFaultUs = _events.NowUs;
+    private void Trouble(SimulatedLink link) => link.LastFaultUs = _events.NowUs;
 
-    private void MakeAnew(Link link)
+    private void MakeAnew(SimulatedLink link)
     {
         link.Reconnect();
         Trouble(link);
@@ -223,11 +223,11 @@ public sealed class SimulatedNetwork
         }
     }
 
-    private Link LinkOf(NodeId from, NodeId to)
+    private SimulatedLink LinkOf(NodeId from, NodeId to)
     {
-        if (!_links.TryGetValue((from, to), out Link? link))
+        if (!_links.TryGetValue((from, to), out SimulatedLink? link))
         {
-            _links.Add((from, to), link = new Link());
+            _links.Add((from, to), link = new SimulatedLink());
         }
 
         return link;

@@ -13,7 +13,7 @@ public sealed class SimulationFailureException : Exception
 }
 
 /// <summary>The simulator's assertions.</summary>
-internal static class Require
+internal static class SimAssert
 {
     /// <summary>Throws if the rule does not hold. The message is built only on failure.</summary>
     public static void That(bool holds, [InterpolatedStringHandlerArgument(nameof(holds))] ref Invariant.Message message)

@@ -11,12 +11,12 @@ public sealed class SnapshotFileWriter : IBufferWriter<byte>, IDisposable
     private readonly SnapshotMetadata _metadata;
     private readonly string _temporaryName;
     private readonly SnapshotEncoder _encoder;
-    private GrowingFile? _file;
+    private PeriodicSyncWriter? _file;
 
     internal SnapshotFileWriter(SnapshotStore store, IFile file, string temporaryName, ClusterId cluster, SnapshotMetadata metadata)
     {
         _store = store;
-        _file = new GrowingFile(file);
+        _file = new PeriodicSyncWriter(file);
         _temporaryName = temporaryName;
         _metadata = metadata;
         _encoder = new SnapshotEncoder(cluster, metadata, bytes => File.Append(bytes));
@@ -25,7 +25,7 @@ public sealed class SnapshotFileWriter : IBufferWriter<byte>, IDisposable
     /// <summary>Bytes written to the file so far, for callers that throttle their writes.</summary>
     public long LengthBytes => _encoder.LengthBytes;
 
-    private GrowingFile File => _file ?? throw new ObjectDisposedException(nameof(SnapshotFileWriter));
+    private PeriodicSyncWriter File => _file ?? throw new ObjectDisposedException(nameof(SnapshotFileWriter));
 
     /// <inheritdoc/>
     public void Advance(int count) => _encoder.Advance(count);

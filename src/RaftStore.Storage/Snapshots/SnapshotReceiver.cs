@@ -9,12 +9,12 @@ internal sealed class SnapshotReceiver : IDisposable
 {
     internal const string Name = "received" + DurableFiles.TemporarySuffix;
 
-    private readonly GrowingFile _file;
+    private readonly PeriodicSyncWriter _file;
     private readonly long _foundBytes;
 
     private SnapshotReceiver(IFile file, SnapshotMetadata metadata, long foundBytes)
     {
-        _file = new GrowingFile(file);
+        _file = new PeriodicSyncWriter(file);
         Metadata = metadata;
         _foundBytes = foundBytes;
     }

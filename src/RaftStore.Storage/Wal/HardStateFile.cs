@@ -20,9 +20,9 @@ internal sealed class HardStateFile : IDisposable
 
     private const uint Magic = 0x53485352; // "RSHS"
 
-    private readonly SlotFile _slots;
+    private readonly TwoSlotFile _slots;
 
-    private HardStateFile(SlotFile slots, HardState value)
+    private HardStateFile(TwoSlotFile slots, HardState value)
     {
         _slots = slots;
         Value = value;
@@ -33,17 +33,17 @@ internal sealed class HardStateFile : IDisposable
 
     /// <summary>Creates the file with term 0 and no vote.</summary>
     internal static void Create(IFileSystem files, string directory, ClusterId cluster)
-        => SlotFile.Create(files, directory, Name, Magic, cluster, new byte[SlotFile.PayloadBytes]);
+        => TwoSlotFile.Create(files, directory, Name, Magic, cluster, new byte[TwoSlotFile.PayloadBytes]);
 
     /// <summary>Opens the file without changing it. Call <see cref="Repair"/> before acting on the value.</summary>
     /// <exception cref="DataDirectoryException">Both copies are damaged.</exception>
     internal static HardStateFile Open(IFileSystem files, string directory, ClusterId cluster)
     {
-        Span<byte> payload = stackalloc byte[SlotFile.PayloadBytes];
+        Span<byte> payload = stackalloc byte[TwoSlotFile.PayloadBytes];
         string path = DurableFiles.Combine(directory, Name);
-        SlotFile slots = SlotFile.Open(files, path, Magic, cluster, payload);
+        TwoSlotFile slots = TwoSlotFile.Open(files, path, Magic, cluster, payload);
         long term = BinaryPrimitives.ReadInt64LittleEndian(payload);
-        if (term is < 0 or > SlotFile.MaxCount)
+        if (term is < 0 or > TwoSlotFile.MaxCount)
         {
             slots.Dispose();
             throw new DataDirectoryException(path, 0, $"its checksum is correct, but it claims term {term}: another program wrote it");
@@ -60,7 +60,7 @@ internal sealed class HardStateFile : IDisposable
     /// <exception cref="StorageIoException">It is unknown whether the old or the new value is durable.</exception>
     internal void Write(HardState value)
     {
-        Span<byte> payload = stackalloc byte[SlotFile.PayloadBytes];
+        Span<byte> payload = stackalloc byte[TwoSlotFile.PayloadBytes];
         payload.Clear();
         BinaryPrimitives.WriteInt64LittleEndian(payload, value.Term);
         BinaryPrimitives.WriteUInt32LittleEndian(payload[8..], value.VotedFor.Value);

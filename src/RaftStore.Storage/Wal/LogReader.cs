@@ -10,7 +10,7 @@ public sealed record LogSlice(EntryId Before, IReadOnlyList<EntryBatch> Batches)
 
 /// <summary>Reads committed entries from the segments of an open log, while the log's own thread writes and purges them. Not thread-safe.</summary>
 /// <remarks>The reader takes no lock. A segment may be purged and reused during a read. The reader then sees bytes that do not continue the log. The
-/// <see cref="LogMap"/> is replaced before a segment is recycled, so the reader can distinguish a purge from corruption.</remarks>
+/// <see cref="SegmentMap"/> is replaced before a segment is recycled, so the reader can distinguish a purge from corruption.</remarks>
 public sealed class LogReader
 {
     /// <summary>The maximum number of cached read positions. Each follower that is catching up needs one position, so any excess positions are stale.</summary>
@@ -19,24 +19,24 @@ public sealed class LogReader
     private readonly IFileSystem _files;
     private readonly string _directory;
     private readonly Dictionary<EntryId, Cursor> _cursors = [];
-    private volatile LogMap _map;
+    private volatile SegmentMap _map;
     private long _followedChanges = -1;
 
     internal LogReader(IFileSystem files, string directory)
     {
         _files = files;
         _directory = directory;
-        _map = new LogMap(EntryId.Zero, [], [], 0);
+        _map = new SegmentMap(EntryId.Zero, [], [], 0);
     }
 
     /// <summary>Updates the reader's map. The log's thread calls this after each sync, and before it recycles any segment.</summary>
-    internal void Follow(LogExtent extent, List<LogSegment> segments, uint epoch)
+    internal void Follow(LogMetadata extent, List<LogSegment> segments, uint epoch)
     {
         ImmutableArray<(long Sequence, long BeforeIndex)> known = _map.Segments;
         bool isSame = known.Length == segments.Count && (known.IsEmpty || known[^1].Sequence == segments[^1].Sequence);
         if (!isSame || _followedChanges != extent.Changes)
         {
-            _map = new LogMap(extent.Base, extent.Terms, [.. segments.Select(segment => (segment.Sequence, segment.BeforeIndex))], epoch);
+            _map = new SegmentMap(extent.Base, extent.Terms, [.. segments.Select(segment => (segment.Sequence, segment.BeforeIndex))], epoch);
             _followedChanges = extent.Changes;
         }
     }
@@ -55,7 +55,7 @@ public sealed class LogReader
     {
         while (true)
         {
-            LogMap map = _map;
+            SegmentMap map = _map;
             if (map.LastNotAfter(notAfter) is not EntryId last)
             {
                 return null;
@@ -65,7 +65,7 @@ public sealed class LogReader
 
             try
             {
-                return new Search(this, map, last, upTo, maxBytes).Run();
+                return new BatchSearch(this, map, last, upTo, maxBytes).Run();
             }
             catch (StorageException) when (map != _map)
             {
@@ -77,7 +77,7 @@ public sealed class LogReader
     /// <summary>The position of the next record to read, and the checksum that this record must be chained to.</summary>
     private readonly record struct Cursor(LogPosition Position, uint Chain, uint Epoch);
 
-    private sealed class Search(LogReader log, LogMap map, EntryId last, long upTo, int maxBytes)
+    private sealed class BatchSearch(LogReader log, SegmentMap map, EntryId last, long upTo, int maxBytes)
     {
         private readonly List<EntryBatch> _batches = [];
         private EntryId _before = last;
@@ -127,9 +127,9 @@ public sealed class LogReader
                 Begin(reader);
             }
 
-            RecordFinding found;
+            RecordScanResult found;
             while ((found = RecordReader.Read(reader, _cursor.Position, _cursor.Chain, _cursor.Epoch, map.Epoch, _last.Index,
-                out ScannedRecord record)) == RecordFinding.Record)
+                out ScannedRecord record)) == RecordScanResult.Record)
             {
                 if (record.Batch is EntryBatch batch && map.TermAt(batch.LastIndex) == batch.Term && !TryTake(batch))
                 {

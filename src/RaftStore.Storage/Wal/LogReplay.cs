@@ -12,14 +12,14 @@ internal sealed class LogReplay
     /// <summary>Starts with an empty log.</summary>
     /// <param name="before">The entry before the first segment.</param>
     /// <param name="maxTerm">The node's current term. No entry can have a higher term, because a term is durable before its entries are written.</param>
-    /// <param name="markStepBytes">For <see cref="LogExtent"/>.</param>
+    /// <param name="markStepBytes">For <see cref="LogMetadata"/>.</param>
     internal LogReplay(EntryId before, long maxTerm, long markStepBytes)
     {
         _maxTerm = maxTerm;
-        Extent = new LogExtent(before, markStepBytes);
+        Extent = new LogMetadata(before, markStepBytes);
     }
 
-    internal LogExtent Extent { get; }
+    internal LogMetadata Extent { get; }
 
     /// <summary>The last entry delivered to the sink; (0, 0) before the first delivery and after a reset.</summary>
     internal EntryId Delivered { get; private set; }

@@ -22,7 +22,7 @@ internal sealed class ScannedLog
     {
         get
         {
-            long oldest = Segments.Count > 0 ? Segments[0].Sequence : DurableEndFile.Beginning.Position.Segment;
+            long oldest = Segments.Count > 0 ? Segments[0].Sequence : DurableLogEndFile.Beginning.Position.Segment;
             return Leftovers.Contains(oldest - 1) ? oldest - 1 : oldest;
         }
     }
@@ -43,10 +43,10 @@ internal sealed class ScannedLog
     internal uint Epoch { get; set; }
 
     /// <summary>Any evidence that the first spare file was once part of the log.</summary>
-    internal (long Sequence, TailEvidence Evidence) Spare { get; set; }
+    internal (long Sequence, TailScanResult Evidence) Spare { get; set; }
 
     /// <summary>The inputs of the scan: the durable end and the node's term.</summary>
-    internal required (DurableEnd Durable, long MaxTerm) ReadBy { get; set; }
+    internal required (DurableLogEnd Durable, long MaxTerm) ReadBy { get; set; }
 }
 
 /// <summary>The result of an earlier scan of the same log. With this result, the next scan reads only the new records.</summary>
@@ -65,13 +65,13 @@ internal sealed class LogScanner
     private readonly IFileSystem _files;
     private readonly string _directory;
     private readonly ClusterId _cluster;
-    private readonly DurableEnd _durable;
+    private readonly DurableLogEnd _durable;
     private readonly long _wantedAfter;
     private readonly ReplayBuffer? _replayBuffer;
     private readonly List<long> _sequences;
     private bool _passedDurableEnd;
 
-    private LogScanner(IFileSystem files, string directory, ClusterId cluster, DurableEnd durable, long wantedAfter, ReplayBuffer? replayBuffer)
+    private LogScanner(IFileSystem files, string directory, ClusterId cluster, DurableLogEnd durable, long wantedAfter, ReplayBuffer? replayBuffer)
     {
         _files = files;
         _directory = directory;
@@ -86,12 +86,12 @@ internal sealed class LogScanner
     /// <summary>Reads all segments.</summary>
     /// <param name="wantedAfter">Batches after this index are kept; earlier ones are only checked.</param>
     /// <param name="maxTerm">The node's term.</param>
-    /// <param name="markStepBytes">For <see cref="LogExtent"/>.</param>
+    /// <param name="markStepBytes">For <see cref="LogMetadata"/>.</param>
     /// <param name="earlier">An earlier scan with the same arguments, to continue from if possible.</param>
     /// <param name="replayBuffer">Delivers committed entries while reading; null to keep every wanted batch.</param>
     /// <exception cref="DataDirectoryException">Durable data is damaged or missing.</exception>
     internal static ScannedLog Scan(
-        IFileSystem files, string directory, ClusterId cluster, DurableEnd durable, long wantedAfter, long maxTerm, long markStepBytes,
+        IFileSystem files, string directory, ClusterId cluster, DurableLogEnd durable, long wantedAfter, long maxTerm, long markStepBytes,
         CachedScan? earlier = null, ReplayBuffer? replayBuffer = null)
     {
         LogScanner scanner = new(files, directory, cluster, durable, wantedAfter, replayBuffer);
@@ -111,7 +111,7 @@ internal sealed class LogScanner
             log = new ScannedLog
             {
                 Replay = new LogReplay(started.Count > 0 ? started[0].Header.Before : EntryId.Zero, maxTerm, markStepBytes),
-                End = DurableEndFile.Beginning.Position,
+                End = DurableLogEndFile.Beginning.Position,
                 ReadBy = (durable, maxTerm),
             };
         }
@@ -198,7 +198,7 @@ internal sealed class LogScanner
 
     private void ScanSegment(ScannedLog log, SegmentHeader header, uint headerCrc, SegmentHeader? next)
     {
-        LogExtent extent = log.Replay.Extent;
+        LogMetadata extent = log.Replay.Extent;
         bool isFirst = log.Segments.Count == 0;
         if (!isFirst && (header.Chain != log.Chain || header.PreviousEndBytes != log.End.OffsetBytes || header.Before != extent.Last))
         {
@@ -222,7 +222,7 @@ internal sealed class LogScanner
     private bool CanResume(CachedScan earlier, List<(long Sequence, SegmentHeader Header, uint Crc)> started, long maxTerm)
     {
         List<LogSegment> segments = earlier.Log.Segments;
-        (DurableEnd durable, long term) = earlier.Log.ReadBy;
+        (DurableLogEnd durable, long term) = earlier.Log.ReadBy;
         bool isBefore = durable.Epoch == _durable.Epoch && (durable == _durable || _durable.Position >= earlier.Log.End);
         if (segments.Count == 0 || segments.Count > started.Count || term != maxTerm || !isBefore)
         {
@@ -260,9 +260,9 @@ internal sealed class LogScanner
 
     private void FollowChain(ScannedLog log, SegmentReader reader, SegmentHeader? next)
     {
-        RecordFinding found;
+        RecordScanResult found;
         while ((found = RecordReader.Read(reader, log.End, log.Chain, log.Epoch, _durable.Epoch, _wantedAfter,
-            out ScannedRecord record)) == RecordFinding.Record)
+            out ScannedRecord record)) == RecordScanResult.Record)
         {
             Take(log, log.Segments[^1], record);
             log.Epoch = record.Header.Epoch;
@@ -306,10 +306,10 @@ internal sealed class LogScanner
     }
 
     /// <summary>Decides why the chain of records stopped at <see cref="ScannedLog.End"/>: a clean end, a torn write or corruption.</summary>
-    private void EndSegment(ScannedLog log, SegmentReader reader, RecordFinding found, SegmentHeader? next)
+    private void EndSegment(ScannedLog log, SegmentReader reader, RecordScanResult found, SegmentHeader? next)
     {
         // A segment with a successor was synced completely, so any trailing bytes are left over from before the file was recycled.
-        TailEvidence evidence = next is null ? TailEvidence.Collect(reader, log.End.OffsetBytes, reader.LengthBytes, _durable.Epoch) : default;
+        TailScanResult evidence = next is null ? TailScanResult.Collect(reader, log.End.OffsetBytes, reader.LengthBytes, _durable.Epoch) : default;
         LogPosition proven = next?.ProvenDurable ?? Later(_durable.Position, evidence.ProvenDurable);
         switch (RecoveryTable.Decide(found, log.End < proven))
         {
@@ -326,9 +326,9 @@ internal sealed class LogScanner
         }
     }
 
-    private static long TornBytes(SegmentReader reader, long endBytes, RecordFinding found, TailEvidence evidence)
+    private static long TornBytes(SegmentReader reader, long endBytes, RecordScanResult found, TailScanResult evidence)
     {
-        long least = found == RecordFinding.DamagedHeader ? Math.Min(RecordHeader.Bytes, reader.LengthBytes - endBytes) : 0;
+        long least = found == RecordScanResult.DamagedHeader ? Math.Min(RecordHeader.Bytes, reader.LengthBytes - endBytes) : 0;
         return Math.Max(least, evidence.TornEndBytes - endBytes);
     }
 
@@ -367,7 +367,7 @@ internal sealed class LogScanner
         if (earlier is not { } same || log.Spare.Sequence != spare || !same.IsUnchanged(WalDirectory.SegmentPath(_directory, spare), long.MaxValue))
         {
             using SegmentReader reader = new(_files, _directory, spare);
-            log.Spare = (spare, TailEvidence.Collect(reader, 0, SpareEvidenceBytes, _durable.Epoch));
+            log.Spare = (spare, TailScanResult.Collect(reader, 0, SpareEvidenceBytes, _durable.Epoch));
         }
 
         if (log.Spare.Evidence.ProvenDurable > log.End)

@@ -23,25 +23,25 @@ internal static class RecordReader
     /// <param name="maxEpoch">The epoch of the last process that wrote to the log.</param>
     /// <param name="wantedAfter">Batches that end at or before this index are checked like all others, but not kept.</param>
     /// <param name="record">Set only if an intact record was found.</param>
-    internal static RecordFinding Read(SegmentReader reader, LogPosition position, uint chain, uint minEpoch, uint maxEpoch, long wantedAfter,
+    internal static RecordScanResult Read(SegmentReader reader, LogPosition position, uint chain, uint minEpoch, uint maxEpoch, long wantedAfter,
         out ScannedRecord record)
     {
         record = default;
         ReadOnlySpan<byte> source = reader.Peek(position.OffsetBytes, RecordHeader.Bytes);
         if (source.Length < RecordHeader.Bytes || source.IndexOfAnyExcept((byte)0) < 0)
         {
-            return RecordFinding.Nothing;
+            return RecordScanResult.Nothing;
         }
 
         if (!RecordHeader.TryDecode(source, out RecordHeader header, out uint crc))
         {
             bool isLastProcess = RecordHeader.ClaimsPosition(source, position) && RecordHeader.ClaimedEpoch(source) == maxEpoch;
-            return isLastProcess ? RecordFinding.DamagedHeader : RecordFinding.Stale;
+            return isLastProcess ? RecordScanResult.DamagedHeader : RecordScanResult.Stale;
         }
 
         if (header.Position != position || header.Chain != chain || header.Epoch < minEpoch)
         {
-            return RecordFinding.Stale;
+            return RecordScanResult.Stale;
         }
 
         bool isValid = header.Group == GroupId.First && header.Epoch <= maxEpoch && header.CommitIndex >= 0 && header.ProvenDurable <= position
@@ -53,41 +53,41 @@ internal static class RecordReader
             };
         if (!isValid)
         {
-            return RecordFinding.Unknown;
+            return RecordScanResult.Unknown;
         }
 
         // The length has now been validated, so it is safe to allocate.
         return header.Kind == RecordKind.Batch ? ReadBatch(reader, header, crc, wantedAfter, out record) : ReadEntryId(reader, header, crc, out record);
     }
 
-    private static RecordFinding ReadBatch(SegmentReader reader, RecordHeader header, uint crc, long wantedAfter, out ScannedRecord record)
+    private static RecordScanResult ReadBatch(SegmentReader reader, RecordHeader header, uint crc, long wantedAfter, out ScannedRecord record)
     {
         record = default;
         ReadOnlySpan<byte> body = reader.PeekAll(header.Position.OffsetBytes + RecordHeader.Bytes, (int)header.BodyBytes);
         if (body.Length < header.BodyBytes || BinaryPrimitives.ReadUInt32LittleEndian(body) != header.BodyCrc)
         {
-            return RecordFinding.DamagedBody;
+            return RecordScanResult.DamagedBody;
         }
 
         if (!EntryBatch.TryCopy(body, wantedAfter, out EntryRange entries, out EntryBatch? batch))
         {
-            return Crc32C.Compute(body[sizeof(uint)..]) == header.BodyCrc ? RecordFinding.Unknown : RecordFinding.DamagedBody;
+            return Crc32C.Compute(body[sizeof(uint)..]) == header.BodyCrc ? RecordScanResult.Unknown : RecordScanResult.DamagedBody;
         }
 
         record = new ScannedRecord(header, crc, entries, batch, default);
-        return RecordFinding.Record;
+        return RecordScanResult.Record;
     }
 
-    private static RecordFinding ReadEntryId(SegmentReader reader, RecordHeader header, uint crc, out ScannedRecord record)
+    private static RecordScanResult ReadEntryId(SegmentReader reader, RecordHeader header, uint crc, out ScannedRecord record)
     {
         record = default;
         ReadOnlySpan<byte> body = reader.Peek(header.Position.OffsetBytes + RecordHeader.Bytes, RecordHeader.EntryIdBytes);
         if (body.Length < RecordHeader.EntryIdBytes || Crc32C.Compute(body) != header.BodyCrc)
         {
-            return RecordFinding.DamagedBody;
+            return RecordScanResult.DamagedBody;
         }
 
         record = new ScannedRecord(header, crc, default, null, RecordHeader.DecodeEntryId(body));
-        return RecordFinding.Record;
+        return RecordScanResult.Record;
     }
 }

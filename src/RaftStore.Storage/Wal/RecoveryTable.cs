@@ -1,7 +1,7 @@
 namespace RaftStore.Storage.Wal;
 
 /// <summary>What startup finds where the next record should be.</summary>
-internal enum RecordFinding
+internal enum RecordScanResult
 {
     /// <summary>An intact record for this position, chained to the previous one.</summary>
     Record,
@@ -46,7 +46,7 @@ internal enum RecoveryVerdict
 /// <param name="BelowDurableEnd">The verdict if this position is known to have been durable.</param>
 /// <param name="FromDurableEndOn">The verdict otherwise.</param>
 /// <param name="What">A description of the finding, for error messages.</param>
-internal sealed record RecoveryRule(RecordFinding Found, RecoveryVerdict BelowDurableEnd, RecoveryVerdict FromDurableEndOn, string What);
+internal sealed record RecoveryRule(RecordScanResult Found, RecoveryVerdict BelowDurableEnd, RecoveryVerdict FromDurableEndOn, string What);
 
 /// <summary>Decides whether startup has found the end of the log, a torn tail or corruption. <c>FORMAT.md</c> has the same table, with the reason for
 /// each row.</summary>
@@ -55,18 +55,18 @@ internal static class RecoveryTable
     /// <summary>One rule per finding, in the order of the findings.</summary>
     internal static readonly RecoveryRule[] Rules =
     [
-        new(RecordFinding.Record, RecoveryVerdict.Accept, RecoveryVerdict.Accept, "a record"),
-        new(RecordFinding.Nothing, RecoveryVerdict.Corrupt, RecoveryVerdict.End, "a durable record is missing"),
-        new(RecordFinding.Stale, RecoveryVerdict.Corrupt, RecoveryVerdict.End, "older or damaged bytes have replaced a durable record"),
-        new(RecordFinding.DamagedHeader, RecoveryVerdict.Corrupt, RecoveryVerdict.TornTail, "the header of a durable record is damaged"),
-        new(RecordFinding.DamagedBody, RecoveryVerdict.Corrupt, RecoveryVerdict.TornTail, "the body of a durable record is damaged"),
-        new(RecordFinding.Unknown, RecoveryVerdict.Unsupported, RecoveryVerdict.Unsupported,
+        new(RecordScanResult.Record, RecoveryVerdict.Accept, RecoveryVerdict.Accept, "a record"),
+        new(RecordScanResult.Nothing, RecoveryVerdict.Corrupt, RecoveryVerdict.End, "a durable record is missing"),
+        new(RecordScanResult.Stale, RecoveryVerdict.Corrupt, RecoveryVerdict.End, "older or damaged bytes have replaced a durable record"),
+        new(RecordScanResult.DamagedHeader, RecoveryVerdict.Corrupt, RecoveryVerdict.TornTail, "the header of a durable record is damaged"),
+        new(RecordScanResult.DamagedBody, RecoveryVerdict.Corrupt, RecoveryVerdict.TornTail, "the body of a durable record is damaged"),
+        new(RecordScanResult.Unknown, RecoveryVerdict.Unsupported, RecoveryVerdict.Unsupported,
             "an intact record has a kind that this version does not know"),
     ];
 
-    internal static RecoveryRule RuleFor(RecordFinding found) => Rules[(int)found];
+    internal static RecoveryRule RuleFor(RecordScanResult found) => Rules[(int)found];
 
     /// <summary>Returns the verdict on a finding.</summary>
-    internal static RecoveryVerdict Decide(RecordFinding found, bool isBelowDurableEnd)
+    internal static RecoveryVerdict Decide(RecordScanResult found, bool isBelowDurableEnd)
         => isBelowDurableEnd ? RuleFor(found).BelowDurableEnd : RuleFor(found).FromDurableEndOn;
 }

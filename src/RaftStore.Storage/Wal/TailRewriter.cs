@@ -55,7 +55,7 @@ internal static class TailRewriter
         while (isWhole && position < end)
         {
             isWhole = RecordReader.Read(reader, position, chain, minEpoch: 0, maxEpoch: uint.MaxValue, wantedAfter: long.MaxValue,
-                out ScannedRecord record) == RecordFinding.Record;
+                out ScannedRecord record) == RecordScanResult.Record;
             chain = record.Crc;
             position = position with { OffsetBytes = position.OffsetBytes + record.LengthBytes };
         }

@@ -37,7 +37,7 @@ internal static class WalDirectory
 
     /// <summary>True if a log was initialized in this directory. In that case, a missing file means data loss.</summary>
     internal static bool IsInitialized(IFileSystem files, string directory)
-        => files.FileExists(DurableFiles.Combine(directory, HardStateFile.Name)) && files.FileExists(DurableFiles.Combine(directory, DurableEndFile.Name));
+        => files.FileExists(DurableFiles.Combine(directory, HardStateFile.Name)) && files.FileExists(DurableFiles.Combine(directory, DurableLogEndFile.Name));
 
     /// <summary>Starts an empty log in an existing directory: term 0, no vote, no entry. The caller must be sure that no vote or entry from this directory
     /// was ever acknowledged.</summary>
@@ -51,7 +51,7 @@ internal static class WalDirectory
         }
 
         HardStateFile.Create(files, directory, cluster);
-        DurableEndFile.Create(files, directory, cluster);
+        DurableLogEndFile.Create(files, directory, cluster);
     }
 
     /// <summary>Makes sure that the <c>hardstate</c> and <c>durable</c> files exist, and initializes the log if necessary.</summary>
@@ -70,7 +70,7 @@ internal static class WalDirectory
 
         // The files are created in this order, each synced before the next: "hardstate", "durable", then the segments.
         string hardState = DurableFiles.Combine(directory, HardStateFile.Name);
-        string durable = DurableFiles.Combine(directory, DurableEndFile.Name);
+        string durable = DurableFiles.Combine(directory, DurableLogEndFile.Name);
         bool hasSegments = ListSegments(files, directory).Count > 0;
         if (!files.FileExists(hardState) && (hasSegments || files.FileExists(durable)))
         {

@@ -14,18 +14,18 @@ public sealed class WriteAheadLog : IDisposable
     private readonly ClusterId _cluster;
     private readonly WalOptions _options;
     private readonly HardStateFile _hardState;
-    private readonly DurableEndFile _durable;
+    private readonly DurableLogEndFile _durable;
     private readonly SegmentWriter _writer;
     private readonly SegmentPool _pool;
     private readonly List<LogSegment> _segments;
-    private readonly LogExtent _extent;
+    private readonly LogMetadata _extent;
     private readonly uint _epoch;
     private uint _chain;
     private LogPosition _durableEnd;
     private CheckpointFile? _checkpoint;
     private Exception? _failure;
 
-    private WriteAheadLog(IFileSystem files, string directory, ClusterId cluster, WalOptions options, HardStateFile hardState, DurableEndFile durable,
+    private WriteAheadLog(IFileSystem files, string directory, ClusterId cluster, WalOptions options, HardStateFile hardState, DurableLogEndFile durable,
         ScannedLog scanned)
     {
         _files = files;
@@ -55,12 +55,12 @@ public sealed class WriteAheadLog : IDisposable
             $"a segment cannot have {options.SegmentBytes} bytes");
         WalDirectory.InitializeIfEmpty(files, directory, cluster);
         HardStateFile? hardState = null;
-        DurableEndFile? durable = null;
+        DurableLogEndFile? durable = null;
         WriteAheadLog? log = null;
         try
         {
             hardState = HardStateFile.Open(files, directory, cluster);
-            durable = DurableEndFile.Open(files, directory, cluster);
+            durable = DurableLogEndFile.Open(files, directory, cluster);
             ScannedLog scanned = LogScanner.Scan(
                 files, directory, cluster, durable.Value, snapshot.Index, hardState.Value.Term, LengthStepBytes(options),
                     replayBuffer: BufferFor(snapshot, sink, options));
@@ -86,7 +86,7 @@ public sealed class WriteAheadLog : IDisposable
     public static RecoveredLog Read(IFileSystem files, string directory, ClusterId cluster, WalOptions options, EntryId snapshot, ReplaySink? sink = null)
     {
         using HardStateFile hardState = HardStateFile.Open(files, directory, cluster);
-        using DurableEndFile durable = DurableEndFile.Open(files, directory, cluster);
+        using DurableLogEndFile durable = DurableLogEndFile.Open(files, directory, cluster);
         ScannedLog scanned = LogScanner.Scan(
             files, directory, cluster, durable.Value, snapshot.Index, hardState.Value.Term, LengthStepBytes(options),
                 replayBuffer: BufferFor(snapshot, sink, options));
@@ -300,7 +300,7 @@ public sealed class WriteAheadLog : IDisposable
         }
 
         // The new epoch is durable before any record uses it, so bytes that an earlier process wrote past the end are never mistaken for new records.
-        _durable.WriteBothDurably(new DurableEnd(_durableEnd, _chain, _extent.Last.Index, _epoch));
+        _durable.WriteBothDurably(new DurableLogEnd(_durableEnd, _chain, _extent.Last.Index, _epoch));
         _pool.Adopt(scanned.Spares);
         foreach (long sequence in scanned.Leftovers)
         {
@@ -383,11 +383,11 @@ public sealed class WriteAheadLog : IDisposable
         _segments.Add(new LogSegment(sequence, file.LengthBytes, _extent.Last.Index));
     }
 
-    /// <summary>Records how far the log is durable, before the sync is reported. This write is not synced: see <see cref="DurableEndFile"/>.</summary>
+    /// <summary>Records how far the log is durable, before the sync is reported. This write is not synced: see <see cref="DurableLogEndFile"/>.</summary>
     private void NoteDurableEnd()
     {
         _durableEnd = new LogPosition(_segments[^1].Sequence, _writer.EndBytes);
-        _durable.Write(new DurableEnd(_durableEnd, _chain, _extent.Last.Index, _epoch));
+        _durable.Write(new DurableLogEnd(_durableEnd, _chain, _extent.Last.Index, _epoch));
         Reader.Follow(_extent, _segments, _epoch);
     }
 

@@ -3,7 +3,7 @@ using RaftStore.Verification.Operations;
 namespace RaftStore.Verification.Keys;
 
 /// <summary>What an operation proves about its key at the moment it takes effect.</summary>
-internal enum Requirement
+internal enum KeyRequirement
 {
     /// <summary>The operation requires nothing of the key.</summary>
     Any,
@@ -25,7 +25,7 @@ internal enum Requirement
 }
 
 /// <summary>What an operation does to its key.</summary>
-internal enum Effect
+internal enum KeyEffect
 {
     /// <summary>The key is unchanged.</summary>
     None,
@@ -43,9 +43,9 @@ internal sealed record KeyEvent
     /// <summary>The operation; a range operation has one event for each of its keys.</summary>
     public required Operation Source { get; init; }
 
-    public Requirement Requirement { get; init; }
+    public KeyRequirement Requirement { get; init; }
 
-    public Effect Effect { get; init; }
+    public KeyEffect Effect { get; init; }
 
     /// <summary>The observed value.</summary>
     public string? Seen { get; init; }
@@ -60,7 +60,7 @@ internal sealed record KeyEvent
     public long Revision { get; init; } = -1;
 
     /// <summary>The highest revision in any response that arrived before this operation was sent.</summary>
-    public Floor Floor { get; init; } = Floor.None;
+    public RevisionLowerBound Floor { get; init; } = RevisionLowerBound.None;
 
     public required long From { get; init; }
 
@@ -75,16 +75,16 @@ internal sealed record KeyEvent
 
     /// <summary>Returns a copy of the event with an unknown outcome. A read then proves nothing, and a write may or may not have happened.</summary>
     /// <returns>Null if the event then proves nothing.</returns>
-    public KeyEvent? Weakened() => Effect == Effect.None ? null : this with
+    public KeyEvent? Weakened() => Effect == KeyEffect.None ? null : this with
     {
         IsCertain = false,
         To = long.MaxValue,
         Revision = -1,
-        Floor = Floor.None,
+        Floor = RevisionLowerBound.None,
         // Keep the condition, but drop what a delete observed.
         Requirement = Source.Condition switch
-        { { IsAbsent: true } => Requirement.Absent, { IsExists: true } => Requirement.Present, { IsRevision: true } => Requirement.Revision,
-            _ => Requirement.Any
+        { { IsAbsent: true } => KeyRequirement.Absent, { IsExists: true } => KeyRequirement.Present, { IsRevision: true } => KeyRequirement.Revision,
+            _ => KeyRequirement.Any
         },
     };
 }

@@ -57,7 +57,7 @@ internal sealed class KeyObservations
     public void Add(KeyEvent entry)
     {
         Events.Add(entry);
-        if (entry.Effect != Effect.Write)
+        if (entry.Effect != KeyEffect.Write)
         {
             return;
         }
@@ -135,7 +135,7 @@ internal sealed class KeyObservations
 
     /// <summary>The applied writes with known revisions, in order. Use this only after all events are added.</summary>
     public KnownWrite[] Known => _known ??= [.. Events
-        .Where(entry => entry.Effect != Effect.None && (entry.IsCertain || (entry.Written is not null && HasSeen(entry.Written))))
+        .Where(entry => entry.Effect != KeyEffect.None && (entry.IsCertain || (entry.Written is not null && HasSeen(entry.Written))))
         .Select(entry => new KnownWrite(RevisionOf(entry), entry.Written, entry))
         .Where(write => write.Revision >= 0)
         .OrderBy(write => write.Revision)];
@@ -159,12 +159,12 @@ internal sealed class KeyObservations
     public void Contradict(Contradiction contradiction) => Contradiction ??= contradiction;
 
     private bool HasKnownPlace(KeyEvent entry) =>
-        entry.Effect == Effect.None
-            || (entry.IsCertain ? RevisionOf(entry) >= 0 : entry.Effect == Effect.Write && (!HasSeen(entry.Written!) || RevisionOf(entry) >= 0));
+        entry.Effect == KeyEffect.None
+            || (entry.IsCertain ? RevisionOf(entry) >= 0 : entry.Effect == KeyEffect.Write && (!HasSeen(entry.Written!) || RevisionOf(entry) >= 0));
 
     /// <summary>True if the event may depend on a write whose value no client saw.</summary>
-    private bool MayNeedUnseenWrite(KeyEvent entry) => entry.Requirement is Requirement.Present or Requirement.NotRevision
-        || (entry.Requirement == Requirement.Revision && ValueOf(entry.SeenRevision) is null);
+    private bool MayNeedUnseenWrite(KeyEvent entry) => entry.Requirement is KeyRequirement.Present or KeyRequirement.NotRevision
+        || (entry.Requirement == KeyRequirement.Revision && ValueOf(entry.SeenRevision) is null);
 
     private void Learn(string value, long revision, Operation by)
     {

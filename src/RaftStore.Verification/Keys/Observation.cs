@@ -17,9 +17,9 @@ internal readonly record struct KnownWrite(long Revision, string? Value, KeyEven
 /// <summary>A revision that some client has seen. This revision is a lower bound for the revision of any request sent later.</summary>
 /// <param name="Revision">The revision; -1 for none.</param>
 /// <param name="By">The event whose response contained the revision.</param>
-internal readonly record struct Floor(long Revision, Operation? By)
+internal readonly record struct RevisionLowerBound(long Revision, Operation? By)
 {
-    public static readonly Floor None = new(-1, null);
+    public static readonly RevisionLowerBound None = new(-1, null);
 }
 
 /// <summary>A contradiction found without a search.</summary>

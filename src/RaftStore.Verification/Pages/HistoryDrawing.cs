@@ -19,7 +19,7 @@ internal sealed class HistoryDrawing
     private const double BarHeight = 19;
     private const double Top = 30;
 
-    private readonly List<Bar> _bars = [];
+    private readonly List<OperationBar> _bars = [];
     private readonly SortedDictionary<int, (double Y, int Rows)> _lanes = [];
     private readonly TimeAxis _time;
     private readonly long _unitsPerSecond;
@@ -44,10 +44,10 @@ internal sealed class HistoryDrawing
             .Take(MaxOthers);
         foreach (Operation operation in piece)
         {
-            _bars.Add(new Bar(operation, _bars.Count + 1, _time.X(operation.InvokedAt), _time.X(End(operation))));
+            _bars.Add(new OperationBar(operation, _bars.Count + 1, _time.X(operation.InvokedAt), _time.X(End(operation))));
         }
 
-        _bars.AddRange(others.Select(operation => new Bar(operation, 0, _time.X(operation.InvokedAt), _time.X(End(operation)))));
+        _bars.AddRange(others.Select(operation => new OperationBar(operation, 0, _time.X(operation.InvokedAt), _time.X(End(operation)))));
         _height = LayOut();
     }
 
@@ -59,10 +59,10 @@ internal sealed class HistoryDrawing
     private double LayOut()
     {
         double y = Top;
-        foreach (IGrouping<int, Bar> lane in _bars.GroupBy(bar => bar.Operation.Client).OrderBy(lane => lane.Key))
+        foreach (IGrouping<int, OperationBar> lane in _bars.GroupBy(bar => bar.Operation.Client).OrderBy(lane => lane.Key))
         {
             List<double> ends = [];
-            foreach (Bar bar in lane.OrderBy(bar => bar.X))
+            foreach (OperationBar bar in lane.OrderBy(bar => bar.X))
             {
                 int row = ends.FindIndex(end => end <= bar.X);
                 if (row < 0)
@@ -96,7 +96,7 @@ internal sealed class HistoryDrawing
         }
 
         DrawTime(svg);
-        foreach (Bar bar in _bars.OrderBy(bar => bar.Number))
+        foreach (OperationBar bar in _bars.OrderBy(bar => bar.Number))
         {
             DrawBar(svg, bar);
         }
@@ -136,7 +136,7 @@ internal sealed class HistoryDrawing
         ? time.ToString(CultureInfo.InvariantCulture)
         : string.Create(CultureInfo.InvariantCulture, $"{time / (double)_unitsPerSecond:0.0000} s");
 
-    private void DrawBar(StringBuilder svg, Bar bar)
+    private void DrawBar(StringBuilder svg, OperationBar bar)
     {
         Operation operation = bar.Operation;
         string kind = operation.Outcome switch
@@ -176,7 +176,7 @@ internal sealed class HistoryDrawing
     };
 
     /// <summary>An operation in the drawing. The violation's operations are numbered in order; all other operations have the number 0.</summary>
-    private sealed class Bar(Operation operation, int number, double x, double right)
+    private sealed class OperationBar(Operation operation, int number, double x, double right)
     {
         public Operation Operation { get; } = operation;
 

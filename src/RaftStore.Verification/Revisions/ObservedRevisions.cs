@@ -27,7 +27,8 @@ internal sealed class ObservedRevisions
     }
 
     /// <summary>The highest revision in any response before a given time.</summary>
-    public Floor Before(long time) => IndexBefore(time) is int index && index >= 0 ? new Floor(_revisions[index], _completed[index]) : Floor.None;
+    public RevisionLowerBound Before(long time) =>
+        IndexBefore(time) is int index && index >= 0 ? new RevisionLowerBound(_revisions[index], _completed[index]) : RevisionLowerBound.None;
 
     /// <summary>Finds impossible revisions and stale responses. A response is stale if a client had seen a higher revision before the request was
     /// sent.</summary>

@@ -10,7 +10,7 @@ internal sealed class EventOrder
 
     /// <summary>Adds all operations.</summary>
     /// <param name="operations">Ordered by start.</param>
-    public EventOrder(Placed[] operations)
+    public EventOrder(RequiredOperation[] operations)
     {
         _count = operations.Length;
         int head = 2 * _count;

@@ -2,7 +2,7 @@ using RaftStore.Verification.Keys;
 
 namespace RaftStore.Verification.Search;
 
-internal enum SearchEnd
+internal enum SearchOutcome
 {
     Found,
     None,
@@ -19,27 +19,27 @@ internal sealed class LinearizationSearch
 {
     /// <summary>The sequences of optional writes to try before an operation that does not match the state. Two writes are enough, because one deletion and one
     /// put can reach any state. "Conditional" means a write whose condition is the current revision.</summary>
-    private static readonly Optional[][] Chains =
+    private static readonly OptionalWriteChoice[][] Chains =
     [
         [],
-        [Optional.Delete],
-        [Optional.ConditionalDelete],
-        [Optional.Put],
-        [Optional.PutIfExists],
-        [Optional.ConditionalPut],
-        [Optional.PutIfAbsent],
-        [Optional.Delete, Optional.PutIfAbsent],
-        [Optional.ConditionalDelete, Optional.PutIfAbsent],
+        [OptionalWriteChoice.Delete],
+        [OptionalWriteChoice.ConditionalDelete],
+        [OptionalWriteChoice.Put],
+        [OptionalWriteChoice.PutIfExists],
+        [OptionalWriteChoice.ConditionalPut],
+        [OptionalWriteChoice.PutIfAbsent],
+        [OptionalWriteChoice.Delete, OptionalWriteChoice.PutIfAbsent],
+        [OptionalWriteChoice.ConditionalDelete, OptionalWriteChoice.PutIfAbsent],
     ];
 
     private readonly SearchProblem _problem;
-    private readonly Placed[] _operations;
+    private readonly RequiredOperation[] _operations;
     private readonly EventOrder _order;
     private readonly SearchCache _cache;
     private readonly SearchLimits _limits;
     private readonly ulong[] _placedBits;
     private readonly int[] _observersLeft;
-    private readonly Stack<Frame> _frames = new();
+    private readonly Stack<SearchFrame> _frames = new();
     private SearchState _state = new(SearchState.Absent, 0, -1, false);
     private OptionalWriteCounts _use;
     private int _knownNext;
@@ -57,16 +57,16 @@ internal sealed class LinearizationSearch
         _cache = new SearchCache(limits.MaxMemoryBytes);
         _placedBits = new ulong[(_operations.Length + 63) / 64];
         _observersLeft = new int[problem.Values + 1];
-        foreach (Placed operation in _operations)
+        foreach (RequiredOperation operation in _operations)
         {
-            if (operation.Requirement == Requirement.Value)
+            if (operation.Requirement == KeyRequirement.Value)
             {
                 _observersLeft[operation.RequiredValue]++;
             }
         }
     }
 
-    private enum Optional
+    private enum OptionalWriteChoice
     {
         Delete,
         Put,
@@ -81,7 +81,7 @@ internal sealed class LinearizationSearch
     /// <summary>The longest order found: the linearized operations, and the candidates that did not fit next.</summary>
     public DeadEnd Furthest { get; private set; } = new(0, [], default, [], []);
 
-    public SearchEnd Run()
+    public SearchOutcome Run()
     {
         int resumeAt = -1;
         int resumeChain = 0;
@@ -89,7 +89,7 @@ internal sealed class LinearizationSearch
         {
             if (_cache.IsFull || ++Steps > _limits.MaxSteps || ((Steps & 0xFFF) == 0 && _limits.IsOver()))
             {
-                return SearchEnd.GaveUp;
+                return SearchOutcome.GaveUp;
             }
 
             if (resumeAt < 0 && TryPlaceRead())
@@ -113,11 +113,11 @@ internal sealed class LinearizationSearch
 
             if (!TakeBack(out resumeAt, out resumeChain))
             {
-                return SearchEnd.None;
+                return SearchOutcome.None;
             }
         }
 
-        return SearchEnd.Found;
+        return SearchOutcome.Found;
     }
 
     /// <summary>The value with the given number.</summary>
@@ -128,7 +128,7 @@ internal sealed class LinearizationSearch
     {
         for (int i = _order.First; i >= 0; i = _order.After(i))
         {
-            if (_operations[i].Effect == Effect.None && TryApply(i, _state, out SearchState after) && MayBeForced(_operations[i], after))
+            if (_operations[i].Effect == KeyEffect.None && TryApply(i, _state, out SearchState after) && MayBeForced(_operations[i], after))
             {
                 Place(i, 0, after, _use, isForced: true);
                 return true;
@@ -142,10 +142,10 @@ internal sealed class LinearizationSearch
     /// because no other operation is affected. Otherwise, the read's revision S forces every later write to have a higher revision, so the read might have to
     /// come later. However, a read that matches the current state cannot match after a later write with a known revision. A read that saw a value cannot match
     /// after any later write. In the remaining case, the key is deleted and recreated (or the reverse) before the read's later position. This case requires a
-    /// put with an unknown revision or, for <see cref="Requirement.NotRevision"/>, any write with an unknown revision.</summary>
-    private bool MayBeForced(in Placed placed, in SearchState after) =>
-        after == _state || placed.Revision < 0 || placed.Requirement is Requirement.Value
-            || (placed.Requirement is Requirement.Absent or Requirement.Present && !_problem.HasPutOfUnknownRevision);
+    /// put with an unknown revision or, for <see cref="KeyRequirement.NotRevision"/>, any write with an unknown revision.</summary>
+    private bool MayBeForced(in RequiredOperation placed, in SearchState after) =>
+        after == _state || placed.Revision < 0 || placed.Requirement is KeyRequirement.Value
+            || (placed.Requirement is KeyRequirement.Absent or KeyRequirement.Present && !_problem.HasPutOfUnknownRevision);
 
     /// <summary>Linearizes the next candidate, alone or after optional writes.</summary>
     private bool TryPlaceNext(int resumeAt, int resumeChain)
@@ -178,16 +178,16 @@ internal sealed class LinearizationSearch
     /// <summary>Whether the given state satisfies the operation's requirement on the key.</summary>
     private bool Fits(int operation, in SearchState state)
     {
-        ref readonly Placed placed = ref _operations[operation];
+        ref readonly RequiredOperation placed = ref _operations[operation];
         return placed.Requirement switch
         {
-            Requirement.Any => true,
-            Requirement.Absent => state.Value == SearchState.Absent,
-            Requirement.Present => state.Value != SearchState.Absent,
-            Requirement.Value => state.Value == placed.RequiredValue,
-            Requirement.NotRevision => state.Value != placed.RequiredValue,
+            KeyRequirement.Any => true,
+            KeyRequirement.Absent => state.Value == SearchState.Absent,
+            KeyRequirement.Present => state.Value != SearchState.Absent,
+            KeyRequirement.Value => state.Value == placed.RequiredValue,
+            KeyRequirement.NotRevision => state.Value != placed.RequiredValue,
             // No known write has this revision, so it may belong to a write whose revision is unknown.
-            Requirement.Revision => state.Value != SearchState.Absent && _problem.RevisionOf(state.Value) < 0
+            KeyRequirement.Revision => state.Value != SearchState.Absent && _problem.RevisionOf(state.Value) < 0
                 && (state.IsBound ? placed.Event.SeenRevision == state.MinRevision : placed.Event.SeenRevision >= state.MinRevision),
             _ => throw new ArgumentOutOfRangeException(nameof(operation), placed.Requirement, null),
         };
@@ -201,25 +201,25 @@ internal sealed class LinearizationSearch
             return false;
         }
 
-        ref readonly Placed placed = ref _operations[operation];
-        if (placed.Requirement == Requirement.Revision)
+        ref readonly RequiredOperation placed = ref _operations[operation];
+        if (placed.Requirement == KeyRequirement.Revision)
         {
             state = state with { MinRevision = placed.Event.SeenRevision, IsBound = true };
         }
 
         long nextRevision = _knownNext < _problem.Known.Length ? _operations[_problem.Known[_knownNext]].Revision : long.MaxValue;
-        if (placed.Effect == Effect.None)
+        if (placed.Effect == KeyEffect.None)
         {
             after = state with { CompletedAt = Math.Max(state.CompletedAt, placed.Revision) };
             return placed.Revision < 0 || (placed.Revision >= state.MinRevision && placed.Revision < nextRevision);
         }
 
-        if (placed.Effect == Effect.Delete && state.Value == SearchState.Absent && placed.Revision < 0)
+        if (placed.Effect == KeyEffect.Delete && state.Value == SearchState.Absent && placed.Revision < 0)
         {
             return true;
         }
 
-        if (!MayEnd(state, seenByItself: placed.Requirement == Requirement.Value)
+        if (!MayEnd(state, seenByItself: placed.Requirement == KeyRequirement.Value)
             || (placed.Revision >= 0 && (placed.Revision <= state.MinRevision || _problem.Known[_knownNext] != operation)))
         {
             return false;
@@ -238,9 +238,9 @@ internal sealed class LinearizationSearch
         return after.MinRevision < nextRevision;
     }
 
-    private bool TryChain(Optional[] chain, ref SearchState state, ref OptionalWriteCounts use)
+    private bool TryChain(OptionalWriteChoice[] chain, ref SearchState state, ref OptionalWriteCounts use)
     {
-        foreach (Optional link in chain)
+        foreach (OptionalWriteChoice link in chain)
         {
             if (!TryOptional(link, ref state, ref use))
             {
@@ -251,13 +251,13 @@ internal sealed class LinearizationSearch
         return true;
     }
 
-    private bool TryOptional(Optional link, ref SearchState state, ref OptionalWriteCounts use)
+    private bool TryOptional(OptionalWriteChoice link, ref SearchState state, ref OptionalWriteCounts use)
     {
         bool exists = state.Value != SearchState.Absent;
         bool mayBe = link switch
         {
-            Optional.Put => true,
-            Optional.PutIfAbsent => !exists,
+            OptionalWriteChoice.Put => true,
+            OptionalWriteChoice.PutIfAbsent => !exists,
             _ => exists,
         };
         if (!mayBe || !MayEnd(state, seenByItself: false))
@@ -266,9 +266,9 @@ internal sealed class LinearizationSearch
         }
 
         KeyEvent? write;
-        if (link is Optional.ConditionalDelete or Optional.ConditionalPut)
+        if (link is OptionalWriteChoice.ConditionalDelete or OptionalWriteChoice.ConditionalPut)
         {
-            Effect effect = link == Optional.ConditionalPut ? Effect.Write : Effect.Delete;
+            KeyEffect effect = link == OptionalWriteChoice.ConditionalPut ? KeyEffect.Write : KeyEffect.Delete;
             write = _problem.Conditional.TryGetValue(state.Value, out KeyEvent[]? list) ? Array.Find(list, entry => entry.Effect == effect) : null;
         }
         else
@@ -293,21 +293,21 @@ internal sealed class LinearizationSearch
         }
 
         long nextRevision = _knownNext < _problem.Known.Length ? _operations[_problem.Known[_knownNext]].Revision : long.MaxValue;
-        int value = write.Effect == Effect.Write ? SearchState.Unseen : SearchState.Absent;
+        int value = write.Effect == KeyEffect.Write ? SearchState.Unseen : SearchState.Absent;
         return TryWrite(state, value, -1, write.Floor.Revision, nextRevision, out state);
     }
 
     private void Place(int operation, int chain, in SearchState after, in OptionalWriteCounts use, bool isForced)
     {
-        ref readonly Placed placed = ref _operations[operation];
-        _frames.Push(new Frame(operation, chain, _state, _use, _knownNext, _last, isForced));
+        ref readonly RequiredOperation placed = ref _operations[operation];
+        _frames.Push(new SearchFrame(operation, chain, _state, _use, _knownNext, _last, isForced));
         _state = after;
         _use = use;
         _order.Lift(operation);
         _placedBits[operation >> 6] |= 1UL << (operation & 63);
         _last = Math.Max(_last, operation);
-        _knownNext += placed.Effect != Effect.None && placed.Revision >= 0 ? 1 : 0;
-        if (placed.Requirement == Requirement.Value)
+        _knownNext += placed.Effect != KeyEffect.None && placed.Revision >= 0 ? 1 : 0;
+        if (placed.Requirement == KeyRequirement.Value)
         {
             _observersLeft[placed.RequiredValue]--;
         }
@@ -316,7 +316,7 @@ internal sealed class LinearizationSearch
     /// <summary>Backtracks to the last choice, and returns the point at which to resume.</summary>
     private bool TakeBack(out int resumeAt, out int resumeChain)
     {
-        while (_frames.TryPop(out Frame frame))
+        while (_frames.TryPop(out SearchFrame frame))
         {
             _state = frame.State;
             _use = frame.Use;
@@ -324,7 +324,7 @@ internal sealed class LinearizationSearch
             _last = frame.Last;
             _order.Unlift(frame.Operation);
             _placedBits[frame.Operation >> 6] &= ~(1UL << (frame.Operation & 63));
-            if (_operations[frame.Operation].Requirement == Requirement.Value)
+            if (_operations[frame.Operation].Requirement == KeyRequirement.Value)
             {
                 _observersLeft[_operations[frame.Operation].RequiredValue]++;
             }
@@ -360,7 +360,7 @@ internal sealed class LinearizationSearch
             ? [.. _frames.Reverse().Select(frame => _operations[frame.Operation].Event)] : [];
         int value = _state.Value;
         KeyEvent[] awaited = [.. Enumerable.Range(0, _operations.Length)
-            .Where(i => (_placedBits[i >> 6] & (1UL << (i & 63))) == 0 && value > 0 && _operations[i].Requirement == Requirement.Value
+            .Where(i => (_placedBits[i >> 6] & (1UL << (i & 63))) == 0 && value > 0 && _operations[i].Requirement == KeyRequirement.Value
             && _operations[i].RequiredValue == value)
             .Select(i => _operations[i].Event)
             .Except(next)];
@@ -368,7 +368,7 @@ internal sealed class LinearizationSearch
     }
 
     /// <summary>A linearized operation, and the state before it.</summary>
-    private readonly record struct Frame(int Operation, int Chain, SearchState State, OptionalWriteCounts Use, int KnownNext, int Last, bool IsForced);
+    private readonly record struct SearchFrame(int Operation, int Chain, SearchState State, OptionalWriteCounts Use, int KnownNext, int Last, bool IsForced);
 }
 
 /// <summary>Where a search got stuck.</summary>

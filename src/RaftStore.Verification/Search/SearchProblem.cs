@@ -7,12 +7,12 @@ namespace RaftStore.Verification.Search;
 /// <param name="From">The earliest time the operation can take effect: its own send time, or the send time of the write that it observed.</param>
 /// <param name="To">The latest time the operation can take effect: its response, or the first response that shows its effect.</param>
 /// <param name="Requirement">What the operation requires of the key's state before it takes effect.</param>
-/// <param name="RequiredValue">For <see cref="Requirement.Value"/> and <see cref="Requirement.NotRevision"/>: the number of the value, from 1.</param>
+/// <param name="RequiredValue">For <see cref="KeyRequirement.Value"/> and <see cref="KeyRequirement.NotRevision"/>: the number of the value, from 1.</param>
 /// <param name="Writes">The number that identifies the written value; 0 for a deletion and for an operation without effect.</param>
 /// <param name="Revision">The revision that a write created, or the revision in the response to any other operation; -1 if unknown.</param>
-internal readonly record struct Placed(KeyEvent Event, long From, long To, Requirement Requirement, int RequiredValue, int Writes, long Revision)
+internal readonly record struct RequiredOperation(KeyEvent Event, long From, long To, KeyRequirement Requirement, int RequiredValue, int Writes, long Revision)
 {
-    public Effect Effect => Event.Effect;
+    public KeyEffect Effect => Event.Effect;
 }
 
 /// <summary>A write that may take effect once, at any time after it was sent, or never.</summary>
@@ -30,9 +30,9 @@ internal enum OptionalWriteKind
 /// an ordinary operation that ends when the value was first seen. A write that nobody saw is optional. Take any valid order in which an optional write u takes
 /// effect. If the next operation does not depend on the state, that operation is an unconditional write and overwrites u. Then the order is also valid without
 /// u. So u is needed only if the very next operation depends on u's effect. Nobody saw an optional put's value, so the next operation can learn only that the
-/// key exists or has changed. Its requirement is then <see cref="Requirement.Present"/>, <see cref="Requirement.NotRevision"/>, or a revision that no known
-/// write has. A put is dropped unless such an operation ends after the put was sent. Likewise, a deletion is needed only before an operation that found the key
-/// absent or changed, or before a needed optional put-if-absent.</para>
+/// key exists or has changed. Its requirement is then <see cref="KeyRequirement.Present"/>, <see cref="KeyRequirement.NotRevision"/>, or a revision that no
+/// known write has. A put is dropped unless such an operation ends after the put was sent. Likewise, a deletion is needed only before an operation that found
+/// the key absent or changed, or before a needed optional put-if-absent.</para>
 /// <para><b>Optional writes of one kind are interchangeable</b>: every deletion removes the key, and every unseen put writes an unseen value. So writes of one
 /// kind differ only in their send times. Any valid order stays valid if these writes are used in send order. So each kind is a queue that is consumed in order,
 /// and a search position only stores how many writes were used. A write conditional on a revision can take effect only while the key is at that revision. The
@@ -42,7 +42,8 @@ internal sealed class SearchProblem
 {
     private readonly long[] _revisionOfValue;
 
-    private SearchProblem(Placed[] operations, long[] revisionOfValue, int[] known, KeyEvent[][] optional, Dictionary<int, KeyEvent[]> conditional, int pruned)
+    private SearchProblem(
+        RequiredOperation[] operations, long[] revisionOfValue, int[] known, KeyEvent[][] optional, Dictionary<int, KeyEvent[]> conditional, int pruned)
     {
         Operations = operations;
         _revisionOfValue = revisionOfValue;
@@ -51,13 +52,13 @@ internal sealed class SearchProblem
         Conditional = conditional;
         Pruned = pruned;
         HasOptional = conditional.Count > 0 || Array.Exists(optional, queue => queue.Length > 0);
-        HasPutOfUnknownRevision = Array.Exists(operations, placed => placed is { Effect: Effect.Write, Revision: < 0 })
-            || Array.Exists(optional, queue => Array.Exists(queue, entry => entry.Effect == Effect.Write))
-            || conditional.Values.Any(list => Array.Exists(list, entry => entry.Effect == Effect.Write));
+        HasPutOfUnknownRevision = Array.Exists(operations, placed => placed is { Effect: KeyEffect.Write, Revision: < 0 })
+            || Array.Exists(optional, queue => Array.Exists(queue, entry => entry.Effect == KeyEffect.Write))
+            || conditional.Values.Any(list => Array.Exists(list, entry => entry.Effect == KeyEffect.Write));
     }
 
-    /// <summary>The operations that must be linearized, ordered by <see cref="Placed.From"/>.</summary>
-    public Placed[] Operations { get; }
+    /// <summary>The operations that must be linearized, ordered by <see cref="RequiredOperation.From"/>.</summary>
+    public RequiredOperation[] Operations { get; }
 
     /// <summary>The required operations that write at a known revision, ordered by revision.</summary>
     public int[] Known { get; }
@@ -91,12 +92,12 @@ internal sealed class SearchProblem
         List<KeyEvent> certain = [.. events.Where(entry => entry.IsCertain || (entry.Written is not null && facts.HasSeen(entry.Written)))];
         List<KeyEvent> uncertain = [.. events.Where(entry => !entry.IsCertain && (entry.Written is null || !facts.HasSeen(entry.Written)))];
         Dictionary<string, int> numbers = new(StringComparer.Ordinal);
-        foreach (KeyEvent write in certain.Where(entry => entry.Effect == Effect.Write))
+        foreach (KeyEvent write in certain.Where(entry => entry.Effect == KeyEffect.Write))
         {
             numbers.Add(write.Written!, numbers.Count + 1);
         }
 
-        Placed[] placed = new Placed[certain.Count];
+        RequiredOperation[] placed = new RequiredOperation[certain.Count];
         for (int i = 0; i < placed.Length; i++)
         {
             placed[i] = Place(facts, certain[i], numbers);
@@ -106,31 +107,31 @@ internal sealed class SearchProblem
         Array.Sort(placed, (left, right) => left.From != right.From ? left.From.CompareTo(right.From) : left.To.CompareTo(right.To));
         long[] revisions = new long[numbers.Count + 1];
         Array.Fill(revisions, -1);
-        foreach (Placed one in placed.Where(one => one.Writes > 0))
+        foreach (RequiredOperation one in placed.Where(one => one.Writes > 0))
         {
             revisions[one.Writes] = one.Revision;
         }
 
-        int[] known = [.. Enumerable.Range(0, placed.Length).Where(i => placed[i].Effect != Effect.None && placed[i].Revision >= 0)
+        int[] known = [.. Enumerable.Range(0, placed.Length).Where(i => placed[i].Effect != KeyEffect.None && placed[i].Revision >= 0)
             .OrderBy(i => placed[i].Revision)];
         Sift(placed, uncertain, facts, numbers, out KeyEvent[][] optional, out Dictionary<int, KeyEvent[]> conditional);
         int kept = optional.Sum(queue => queue.Length) + conditional.Values.Sum(list => list.Length);
         return new SearchProblem(placed, revisions, known, optional, conditional, uncertain.Count - kept);
     }
 
-    private static Placed Place(KeyObservations facts, KeyEvent entry, Dictionary<string, int> numbers)
+    private static RequiredOperation Place(KeyObservations facts, KeyEvent entry, Dictionary<string, int> numbers)
     {
-        Requirement need = entry.Requirement;
+        KeyRequirement need = entry.Requirement;
         string? value = entry.Seen;
-        if (need is Requirement.Revision or Requirement.NotRevision)
+        if (need is KeyRequirement.Revision or KeyRequirement.NotRevision)
         {
             value = facts.ValueOf(entry.SeenRevision);
-            need = need == Requirement.Revision ? (value is null ? Requirement.Revision : Requirement.Value) : value is null
-                ? Requirement.Any : Requirement.NotRevision;
+            need = need == KeyRequirement.Revision ? (value is null ? KeyRequirement.Revision : KeyRequirement.Value) : value is null
+                ? KeyRequirement.Any : KeyRequirement.NotRevision;
         }
 
         int number = value is null ? 0 : numbers[value];
-        long revision = entry.Effect == Effect.None ? entry.Revision : facts.RevisionOf(entry);
+        long revision = entry.Effect == KeyEffect.None ? entry.Revision : facts.RevisionOf(entry);
         long from = entry.From;
         if (entry.IsPast)
         {
@@ -138,16 +139,16 @@ internal sealed class SearchProblem
             from = facts.NewestUpTo(entry.Revision)?.Event.From ?? long.MinValue;
         }
 
-        if (need == Requirement.Value)
+        if (need == KeyRequirement.Value)
         {
             from = Math.Max(from, facts.WriterOf(value!).From);
         }
 
-        return new Placed(entry, from, entry.To, need, number, entry.Written is null ? 0 : numbers[entry.Written], revision);
+        return new RequiredOperation(entry, from, entry.To, need, number, entry.Written is null ? 0 : numbers[entry.Written], revision);
     }
 
     /// <summary>Tightens the end times of writes. A write must take effect before the first response that shows its value.</summary>
-    private static void TightenEnds(Placed[] placed, KeyObservations facts, Dictionary<string, int> numbers)
+    private static void TightenEnds(RequiredOperation[] placed, KeyObservations facts, Dictionary<string, int> numbers)
     {
         long[] ends = new long[numbers.Count + 1];
         foreach ((string value, int number) in numbers)
@@ -155,9 +156,9 @@ internal sealed class SearchProblem
             ends[number] = facts.SeenAt(value);
         }
 
-        foreach (Placed one in placed)
+        foreach (RequiredOperation one in placed)
         {
-            if (one.Requirement == Requirement.Value)
+            if (one.Requirement == KeyRequirement.Value)
             {
                 ends[one.RequiredValue] = Math.Min(ends[one.RequiredValue], one.To);
             }
@@ -172,31 +173,33 @@ internal sealed class SearchProblem
         }
     }
 
-    private static void Sift(Placed[] placed, List<KeyEvent> uncertain, KeyObservations facts, Dictionary<string, int> numbers, out KeyEvent[][] optional,
-        out Dictionary<int, KeyEvent[]> conditional)
+    private static void Sift(RequiredOperation[] placed, List<KeyEvent> uncertain, KeyObservations facts, Dictionary<string, int> numbers,
+        out KeyEvent[][] optional, out Dictionary<int, KeyEvent[]> conditional)
     {
         long presenceUntil =
-            placed.Where(one => one.Requirement is Requirement.Present or Requirement.NotRevision or Requirement.Revision).Select(one => one.To)
+            placed.Where(one => one.Requirement is KeyRequirement.Present or KeyRequirement.NotRevision or KeyRequirement.Revision).Select(one => one.To)
             .DefaultIfEmpty(long.MinValue).Max();
         long absenceUntil =
-            placed.Where(one => one.Requirement is Requirement.Absent or Requirement.NotRevision).Select(one => one.To).DefaultIfEmpty(long.MinValue).Max();
-        bool hasPutIfAbsent = uncertain.Exists(entry => entry is { Effect: Effect.Write, Requirement: Requirement.Absent } && entry.From <= presenceUntil);
+            placed.Where(one => one.Requirement is KeyRequirement.Absent or KeyRequirement.NotRevision).Select(one => one.To)
+                .DefaultIfEmpty(long.MinValue).Max();
+        bool hasPutIfAbsent =
+            uncertain.Exists(entry => entry is { Effect: KeyEffect.Write, Requirement: KeyRequirement.Absent } && entry.From <= presenceUntil);
         absenceUntil = hasPutIfAbsent ? Math.Max(absenceUntil, presenceUntil) : absenceUntil;
 
-        List<KeyEvent> needed = [.. uncertain.Where(entry => entry.From <= (entry.Effect == Effect.Write ? presenceUntil : absenceUntil))
+        List<KeyEvent> needed = [.. uncertain.Where(entry => entry.From <= (entry.Effect == KeyEffect.Write ? presenceUntil : absenceUntil))
             .OrderBy(entry => entry.From)];
         optional =
         [
             // If no known write created the revision in a deletion's condition, the deletion may have matched an unobserved put. Here the deletion counts as
             // unconditional, which can only make the check more lenient.
-            [.. needed.Where(entry => entry is { Effect: Effect.Delete }
-                && (entry.Requirement != Requirement.Revision || facts.ValueOf(entry.SeenRevision) is null))],
-            [.. needed.Where(entry => entry is { Effect: Effect.Write, Requirement: Requirement.Any })],
-            [.. needed.Where(entry => entry is { Effect: Effect.Write, Requirement: Requirement.Absent })],
-            [.. needed.Where(entry => entry is { Effect: Effect.Write, Requirement: Requirement.Present })],
+            [.. needed.Where(entry => entry is { Effect: KeyEffect.Delete }
+                && (entry.Requirement != KeyRequirement.Revision || facts.ValueOf(entry.SeenRevision) is null))],
+            [.. needed.Where(entry => entry is { Effect: KeyEffect.Write, Requirement: KeyRequirement.Any })],
+            [.. needed.Where(entry => entry is { Effect: KeyEffect.Write, Requirement: KeyRequirement.Absent })],
+            [.. needed.Where(entry => entry is { Effect: KeyEffect.Write, Requirement: KeyRequirement.Present })],
         ];
         conditional = needed
-            .Where(entry => entry.Requirement == Requirement.Revision)
+            .Where(entry => entry.Requirement == KeyRequirement.Revision)
             .Select(entry => (Entry: entry, Value: facts.ValueOf(entry.SeenRevision)))
             .Where(pair => pair.Value is not null && numbers.ContainsKey(pair.Value))
             .GroupBy(pair => numbers[pair.Value!], pair => pair.Entry)

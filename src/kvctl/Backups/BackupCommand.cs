@@ -142,8 +142,8 @@ internal sealed class BackupCommand
                 continue;
             }
 
-            session.Print($"cluster {catalog.Cluster}: {Words.Count(catalog.Backups.Count, "backup")}, "
-                + $"{Words.Count(catalog.Changes.Count, "file")} of changes\n");
+            session.Print($"cluster {catalog.Cluster}: {TextFormat.Count(catalog.Backups.Count, "backup")}, "
+                + $"{TextFormat.Count(catalog.Changes.Count, "file")} of changes\n");
             PrintBackups(session, catalog.Backups.Reverse()
                 .Select(file => new BackupInfo(file.Name + (file.IsVerified ? "" : " (not verified)"), file.Time, file.Revision, file.Bytes)));
             PrintRanges(session, catalog);
@@ -173,7 +173,7 @@ internal sealed class BackupCommand
             }
             else
             {
-                session.Print($"cluster {catalog.Cluster}: {Number(files.Length - bad.Count)} of {Words.Count(files.Length, "file")} verified\n");
+                session.Print($"cluster {catalog.Cluster}: {Number(files.Length - bad.Count)} of {TextFormat.Count(files.Length, "file")} verified\n");
                 PrintRanges(session, intact);
             }
 

@@ -39,7 +39,7 @@ internal static class BenchCommand
         Option<int> seed = Option("--seed", "N", 1, "The seed for the keys and values.");
         Option<int?> threads = Option<int?>("--threads", "N", null, "The thread limit of the load generator. Default: about one per core.");
         var command = new Command("bench", "Measures throughput and latency. A narrow terminal gets fewer columns; -o json has everything. "
-            + $"Its keys begin with {RequestSource.KeyPrefix}; remove them with kvctl del --prefix {RequestSource.KeyPrefix}")
+            + $"Its keys begin with {RequestGenerator.KeyPrefix}; remove them with kvctl del --prefix {RequestGenerator.KeyPrefix}")
         {
             workload, clients, duration, warmup, valueSize, keys, reads, skipPreload, target, pids, seed, threads,
         };

@@ -29,7 +29,7 @@ internal static class BenchReport
     public static IEnumerable<string> ErrorLines(IEnumerable<BenchResult> results) =>
         from result in results
         where result.Stats.Errors.Count > 0
-        select $"{Words.Count(result.Clients, "client")}: " + string.Join(", ", result.Stats.Errors.Select(error => $"{error.Key} × {Text(error.Value)}"));
+        select $"{TextFormat.Count(result.Clients, "client")}: " + string.Join(", ", result.Stats.Errors.Select(error => $"{error.Key} × {Text(error.Value)}"));
 
     public static string ToJson(BenchOptions options, string? serverVersion, IReadOnlyList<BenchResult> results) => Json.Write(json =>
     {

@@ -95,7 +95,7 @@ internal sealed class BenchRun(BenchOptions options, TextWriter progress, Cancel
 
         async Task RunClientAsync(int client)
         {
-            var source = new RequestSource(options, client, sequence);
+            var source = new RequestGenerator(options, client, sequence);
             while (!abort.IsCancellationRequested && source.Next() is { } request && Stopwatch.GetTimestamp() is var began && began < until)
             {
                 string? error = await connections[client % connections.Length].SendAsync(request, abort);

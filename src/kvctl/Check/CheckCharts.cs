@@ -18,7 +18,7 @@ internal sealed class CheckCharts
 
     private readonly CheckSummary _summary;
     private readonly long _bucketUs;
-    private readonly Bucket[] _buckets;
+    private readonly TimeBucket[] _buckets;
 
     private CheckCharts(CheckSummary summary)
     {
@@ -26,10 +26,10 @@ internal sealed class CheckCharts
         long second = CheckRun.UnitsPerSecond;
         long length = Math.Max(second, summary.DurationUs);
         _bucketUs = Math.Max(second / 2, ((length / MaxBuckets / second) + (length > MaxBuckets * second ? 1 : 0)) * second);
-        _buckets = new Bucket[(int)((length + _bucketUs - 1) / _bucketUs)];
+        _buckets = new TimeBucket[(int)((length + _bucketUs - 1) / _bucketUs)];
         for (int i = 0; i < _buckets.Length; i++)
         {
-            _buckets[i] = new Bucket();
+            _buckets[i] = new TimeBucket();
         }
 
         foreach (Operation operation in summary.History.Where(operation => operation.CompletedAt < summary.DurationUs))
@@ -155,7 +155,7 @@ internal sealed class CheckCharts
         string[] names = [.. _summary.Leaders.Select(leadership => leadership.Leader).Distinct()];
         for (int i = 0; i < _summary.Leaders.Count; i++)
         {
-            Leadership led = _summary.Leaders[i];
+            LeaderTerm led = _summary.Leaders[i];
             double from = X(led.FromUs);
             double width = Math.Max(1, X(i + 1 < _summary.Leaders.Count ? _summary.Leaders[i + 1].FromUs : _summary.DurationUs) - from - 1.5);
             string opacity = N(1 - (Array.IndexOf(names, led.Leader) % 3 * 0.25));
@@ -227,7 +227,7 @@ internal sealed class CheckCharts
 
     private double X(long us) => Left + (Width * Math.Clamp(us / (double)Math.Max(1, _bucketUs * _buckets.Length), 0, 1));
 
-    private sealed class Bucket
+    private sealed class TimeBucket
     {
         private readonly List<long> _latencies = [];
         private bool _isSorted;

@@ -105,7 +105,7 @@ internal static class CheckCommand
         {
             if (!IsSafeName(member.Name))
             {
-                throw new UsageException($"the cluster names a member '{Escape.Line(member.Name)}', which is not a safe argument for a script");
+                throw new UsageException($"the cluster names a member '{Escaper.Line(member.Name)}', which is not a safe argument for a script");
             }
 
             bool isLearner = member.Role == "learner";

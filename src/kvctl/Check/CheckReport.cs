@@ -54,7 +54,7 @@ internal static class CheckReport
         text.Append(CultureInfo.InvariantCulture, $"{Headline(summary)}\n");
         if (summary.Leaders.Count > 0)
         {
-            text.Append(CultureInfo.InvariantCulture, $"  leaders: {string.Join(", ", summary.Leaders.Select(led => Escape.Line(led.Leader)))}\n");
+            text.Append(CultureInfo.InvariantCulture, $"  leaders: {string.Join(", ", summary.Leaders.Select(led => Escaper.Line(led.Leader)))}\n");
         }
 
         foreach ((string value, string label) in Facts(summary))
@@ -64,12 +64,12 @@ internal static class CheckReport
 
         foreach (string problem in Problems(summary).Concat(RuleViolations(summary)))
         {
-            text.Append(CultureInfo.InvariantCulture, $"  {Escape.Line(problem)}\n");
+            text.Append(CultureInfo.InvariantCulture, $"  {Escaper.Line(problem)}\n");
         }
 
         foreach (Violation violation in summary.Result.Violations)
         {
-            text.Append('\n').Append(string.Join('\n', violation.Sentences.Select(Escape.Line))).Append('\n');
+            text.Append('\n').Append(string.Join('\n', violation.Sentences.Select(Escaper.Line))).Append('\n');
         }
 
         return text.Append(CultureInfo.InvariantCulture, $"Report: {summary.Options.ReportPath}\n").ToString();
@@ -89,7 +89,7 @@ internal static class CheckReport
         json.WriteNumber("checkMs", (long)summary.Result.Elapsed.TotalMilliseconds);
         json.WriteNumber("faults", summary.Faults.Count);
         json.WriteStartArray("leaders");
-        foreach (Leadership led in summary.Leaders)
+        foreach (LeaderTerm led in summary.Leaders)
         {
             json.WriteStartObject();
             json.WriteString("name", led.Leader);
@@ -271,7 +271,7 @@ internal static class CheckReport
         }
 
         body.Append("<section><h2>Leaders</h2><div class=\"scroll\"><table><tr><th>leader</th><th class=\"n\">term</th><th class=\"n\">since</th></tr>");
-        foreach (Leadership led in summary.Leaders.Take(MaxFaults))
+        foreach (LeaderTerm led in summary.Leaders.Take(MaxFaults))
         {
             body.Append(CultureInfo.InvariantCulture,
                 $"<tr><td>{Html.Escape(led.Leader)}</td><td class=\"n\">{led.Term}</td><td class=\"n\">{led.FromUs / 1e6:0.0} s</td></tr>");

@@ -19,7 +19,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
     private static readonly TimeSpan CleanupTimeout = TimeSpan.FromSeconds(30);
 
     private readonly Stopwatch _clock = new();
-    private readonly LeaderLog _leaders = new();
+    private readonly LeaderHistory _leaders = new();
     private readonly List<Task> _revocations = [];
 
     /// <summary>Runs the check. Always ends the faults, revokes the leases and deletes the keys before it returns.</summary>
@@ -49,7 +49,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
     {
         DateTime started = DateTime.UtcNow;
         string? version = await VersionOfAsync(connections[0], cancellationToken);
-        CheckLoad load = new(options, connections, _clock);
+        CheckContext load = new(options, connections, _clock);
         CoordinationCheck coordination = new(options, load);
         CheckWorker[] workers = [.. Enumerable.Range(1, options.Clients).Select(number => new CheckWorker(options, load, number))];
         using FaultDriver faults = new(options, connections, session.Client, _clock, session.Io.Error);
@@ -116,7 +116,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
     /// <summary>Runs the clients and the faults for the requested time.</summary>
     /// <returns>The actual duration, in microseconds.</returns>
     private async Task<long> DriveAsync(
-        CheckLoad load, CheckWorker[] workers, CoordinationCheck coordination, FaultDriver faults, CancellationToken cancellationToken)
+        CheckContext load, CheckWorker[] workers, CoordinationCheck coordination, FaultDriver faults, CancellationToken cancellationToken)
     {
         long durationUs = 0;
         using var loadOver = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, faults.Aborted);
@@ -131,7 +131,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         Task injecting = options.Faults.Count == 0 ? Task.CompletedTask : faults.RunAsync(faultsOver.Token);
         try
         {
-            await CheckLoad.DelayAsync(options.Duration, loadOver.Token);
+            await CheckContext.DelayAsync(options.Duration, loadOver.Token);
             durationUs = NodeConnection.NowUs(_clock);
         }
         finally
@@ -166,12 +166,12 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         }
     }
 
-    private async Task ShowProgressAsync(CheckLoad load, FaultDriver faults, CancellationToken stop)
+    private async Task ShowProgressAsync(CheckContext load, FaultDriver faults, CancellationToken stop)
     {
         long before = 0;
         while (!stop.IsCancellationRequested)
         {
-            await CheckLoad.DelayAsync(TimeSpan.FromSeconds(1), stop);
+            await CheckContext.DelayAsync(TimeSpan.FromSeconds(1), stop);
             long done = load.Done;
             await session.Io.Error.WriteLineAsync(string.Create(
                 CultureInfo.InvariantCulture,
@@ -212,7 +212,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
                 }
             }
 
-            await CheckLoad.DelayAsync(TimeSpan.FromMilliseconds(500), limit.Token);
+            await CheckContext.DelayAsync(TimeSpan.FromMilliseconds(500), limit.Token);
         }
     }
 }

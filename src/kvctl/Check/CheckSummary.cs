@@ -26,7 +26,7 @@ internal sealed record CheckSummary
     public required IReadOnlyList<FaultSpan> Faults { get; init; }
 
     /// <summary>The leaders during the run; empty if no response named a leader.</summary>
-    public IReadOnlyList<Leadership> Leaders { get; init; } = [];
+    public IReadOnlyList<LeaderTerm> Leaders { get; init; } = [];
 
     public required CheckResult Result { get; init; }
 

@@ -4,7 +4,7 @@ using RaftStore.Verification.Operations;
 namespace RaftStore.Kvctl.Check;
 
 /// <summary>One client of a check. Sends one request at a time to a random node, and records the responses. Not thread-safe.</summary>
-internal sealed class CheckWorker(CheckRunOptions options, CheckLoad load, int number)
+internal sealed class CheckWorker(CheckRunOptions options, CheckContext load, int number)
 {
     private readonly Random _random = new(unchecked((options.Seed * 1_000_003) + number));
     private readonly long[] _seenRevisions = new long[options.Keys];
@@ -21,7 +21,7 @@ internal sealed class CheckWorker(CheckRunOptions options, CheckLoad load, int n
             NodeConnection? node = PickNode();
             if (node is null)
             {
-                await CheckLoad.DelayAsync(TimeSpan.FromMilliseconds(10), stop);
+                await CheckContext.DelayAsync(TimeSpan.FromMilliseconds(10), stop);
                 continue;
             }
 
@@ -33,7 +33,7 @@ internal sealed class CheckWorker(CheckRunOptions options, CheckLoad load, int n
             if (ended.Outcome != OperationOutcome.Ok)
             {
                 // A node without a leader rejects requests at once, so retrying in a tight loop would waste CPU time.
-                await CheckLoad.DelayAsync(TimeSpan.FromMilliseconds(5), stop);
+                await CheckContext.DelayAsync(TimeSpan.FromMilliseconds(5), stop);
             }
         }
     }
@@ -116,7 +116,7 @@ internal sealed class CheckWorker(CheckRunOptions options, CheckLoad load, int n
 }
 
 /// <summary>The state that the clients of a check share. Thread-safe.</summary>
-internal sealed class CheckLoad(CheckRunOptions options, IReadOnlyList<NodeConnection> nodes, Stopwatch clock)
+internal sealed class CheckContext(CheckRunOptions options, IReadOnlyList<NodeConnection> nodes, Stopwatch clock)
 {
     /// <summary>The number of keys in a shard. Each of these keys is created once, and a list request reads one shard.</summary>
     private const int ShardSize = 50;

@@ -29,11 +29,11 @@ internal static class ClusterScript
             string message = string.Join(' ', error.Split('\n', StringSplitOptions.RemoveEmptyEntries | StringSplitOptions.TrimEntries));
             return process.ExitCode == 0
                 ? (null, false)
-                : ($"{called}: {(message.Length > 0 ? Escape.Line(message) : $"exit code {process.ExitCode}")}", process.ExitCode == Refused);
+                : ($"{called}: {(message.Length > 0 ? Escaper.Line(message) : $"exit code {process.ExitCode}")}", process.ExitCode == Refused);
         }
         catch (Win32Exception exception)
         {
-            return ($"{called}: {Escape.Line(exception.Message)}", true);
+            return ($"{called}: {Escaper.Line(exception.Message)}", true);
         }
     }
 

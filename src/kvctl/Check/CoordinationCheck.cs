@@ -16,7 +16,7 @@ internal sealed class CoordinationCheck
 
     private readonly List<CoordinationWorker> _clients = [];
 
-    public CoordinationCheck(CheckRunOptions options, CheckLoad load)
+    public CoordinationCheck(CheckRunOptions options, CheckContext load)
     {
         Random seeds = new(options.Seed);
         for (int i = 0; i < ClientsPerKind; i++)

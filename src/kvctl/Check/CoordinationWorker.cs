@@ -3,7 +3,7 @@ using RaftStore.Verification.Coordination;
 namespace RaftStore.Kvctl.Check;
 
 /// <summary>A client of leases, sessions or locks. Sends one request at a time, to the nodes in turn, and records the responses. Not thread-safe.</summary>
-internal abstract class CoordinationWorker(CheckLoad load, int seed)
+internal abstract class CoordinationWorker(CheckContext load, int seed)
 {
     /// <summary>The pause before each request. The pause limits these clients to a small share of the load.</summary>
     private static readonly TimeSpan RequestDelay = TimeSpan.FromMilliseconds(20);

@@ -47,7 +47,7 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
         {
             while (!stop.IsCancellationRequested && Refusal is null)
             {
-                await CheckLoad.DelayAsync(RandomDuration(1500, 3500), stop);
+                await CheckContext.DelayAsync(RandomDuration(1500, 3500), stop);
                 if (!stop.IsCancellationRequested)
                 {
                     await DoAsync(options.Faults[_random.Next(options.Faults.Count)], stop);
@@ -117,7 +117,7 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
         if (hit.Length > 0)
         {
             using var pause = CancellationTokenSource.CreateLinkedTokenSource(stop, Aborted);
-            await CheckLoad.DelayAsync(RandomDuration(1000, 5000), pause.Token);
+            await CheckContext.DelayAsync(RandomDuration(1000, 5000), pause.Token);
         }
 
         await HealAsync();
@@ -177,7 +177,7 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
         }
         catch (RaftStoreException refused)
         {
-            return Escape.Line(refused.Message.TrimEnd('.'));
+            return Escaper.Line(refused.Message.TrimEnd('.'));
         }
     }
 

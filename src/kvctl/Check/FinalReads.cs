@@ -77,7 +77,7 @@ internal sealed class FinalReads(TextWriter log, IReadOnlyList<NodeConnection> n
             }
 
             await ReportAsync($"waiting for {Names(left.Keys)} to serve reads");
-            await CheckLoad.DelayAsync(TimeSpan.FromMilliseconds(100), stop);
+            await CheckContext.DelayAsync(TimeSpan.FromMilliseconds(100), stop);
         }
 
         Problems.Add($"{Names(left.Keys)} did not serve reads again");
@@ -89,7 +89,7 @@ internal sealed class FinalReads(TextWriter log, IReadOnlyList<NodeConnection> n
         if (!_sinceNote.IsRunning || _sinceNote.Elapsed > NoteInterval)
         {
             _sinceNote.Restart();
-            await log.WriteLineAsync($"kvctl: check: {Escape.Line(what)}");
+            await log.WriteLineAsync($"kvctl: check: {Escaper.Line(what)}");
         }
     }
 

@@ -5,7 +5,7 @@ namespace RaftStore.Kvctl.Check;
 
 /// <summary>Acquires a lock and writes the fencing token to a key named after the lock. Then releases the lock or lets it expire. Like a paused lock holder,
 /// the worker keeps writing until fencing rejects a write.</summary>
-internal sealed class LockWorker(CheckLoad load, int seed, string name) : CoordinationWorker(load, seed)
+internal sealed class LockWorker(CheckContext load, int seed, string name) : CoordinationWorker(load, seed)
 {
     /// <summary>The shortest TTL that the API allows. A holder then loses the lock if its request hangs on a paused node.</summary>
     private const int TtlMs = 1000;

@@ -30,7 +30,7 @@ internal sealed class NodeConnection : IDisposable
     public CheckNode Node { get; }
 
     /// <summary>Records the leader that each response names; null to record nothing.</summary>
-    public LeaderLog? Leaders { get; init; }
+    public LeaderHistory? Leaders { get; init; }
 
     /// <summary>The number of running requests.</summary>
     public int InFlight => Volatile.Read(ref _inFlight);

@@ -4,7 +4,7 @@ using static System.FormattableString;
 namespace RaftStore.Kvctl.Check;
 
 /// <summary>Writes one key in a session. Retries each write until it is acknowledged, then resends the same or an earlier write, and reads the key.</summary>
-internal sealed class SessionWorker(CheckLoad load, int seed, string prefix) : CoordinationWorker(load, seed)
+internal sealed class SessionWorker(CheckContext load, int seed, string prefix) : CoordinationWorker(load, seed)
 {
     /// <summary>The API promises to keep sessions and their results for ten minutes.</summary>
     private const long TtlMs = 10 * 60 * 1000;

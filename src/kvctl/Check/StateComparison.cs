@@ -26,7 +26,7 @@ internal sealed record StateComparison(bool? AreEqual, long Index, IReadOnlyDict
                 }
 
                 await wait(problem);
-                await CheckLoad.DelayAsync(TimeSpan.FromMilliseconds(100), stop);
+                await CheckContext.DelayAsync(TimeSpan.FromMilliseconds(100), stop);
             }
         }
         catch (OperationCanceledException) when (stop.IsCancellationRequested)

@@ -45,7 +45,7 @@ internal sealed class WatchCheck(RaftStoreClient client, string prefix) : IDispo
         using var over = new CancellationTokenSource(maxTime);
         while (Volatile.Read(ref _newest) < last && !_watching.IsCompleted && !over.IsCancellationRequested)
         {
-            await CheckLoad.DelayAsync(TimeSpan.FromMilliseconds(50), over.Token);
+            await CheckContext.DelayAsync(TimeSpan.FromMilliseconds(50), over.Token);
         }
 
         await _stop.CancelAsync();

@@ -1,7 +1,7 @@
 using RaftStore.Contracts;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
-using static RaftStore.Kvctl.Doctor.Units;
+using static RaftStore.Kvctl.Doctor.UnitFormatter;
 
 namespace RaftStore.Kvctl.Doctor;
 
@@ -13,7 +13,7 @@ internal static class ClusterChecks
 
     private const string CheckPeerNetwork = "Check the network between the peer addresses (kvctl member list), the peer certificates, and the nodes' logs.";
 
-    public static IEnumerable<Finding> Members(ClusterFacts cluster)
+    public static IEnumerable<Finding> Members(ClusterDiagnostics cluster)
     {
         ClusterView view = cluster.View;
         MemberRow[] voters = [.. view.Rows.Where(row => row.Member?.Role == "voter")];
@@ -42,16 +42,17 @@ internal static class ClusterChecks
 
         if (voters.Length > 0 && (voters.Length == 1 || voters.Length % 2 == 0))
         {
-            yield return Finding.Warning($"A cluster of {Words.Count(voters.Length, "voter")} survives {Words.Count((voters.Length - 1) / 2, "failure")}.",
+            yield return Finding.Warning(
+                $"A cluster of {TextFormat.Count(voters.Length, "voter")} survives {TextFormat.Count((voters.Length - 1) / 2, "failure")}.",
                 "Run 3 or 5 voters: see 'Grow' in docs/operations.md.");
         }
 
         yield return Finding.Ok($"All {view.Rows.Count} members are healthy, and {view.Leader} leads.");
     }
 
-    public static IEnumerable<Finding> Agreement(ClusterFacts cluster)
+    public static IEnumerable<Finding> Agreement(ClusterDiagnostics cluster)
     {
-        foreach (NodeFacts node in cluster.Nodes.Where(node => node.Status.Phase == "quarantined"))
+        foreach (NodeDiagnostics node in cluster.Nodes.Where(node => node.Status.Phase == "quarantined"))
         {
             yield return Finding.Error($"{node.Name} is quarantined, because its state differs from the others'.",
                 $"Keep a copy of its data directory, report this, and run kvctl member repair {node.Name}.", node.Name);
@@ -85,7 +86,7 @@ internal static class ClusterChecks
             : Finding.Skipped("No two members reported a state hash for the same entry.", "Run this again when at least two members are up and caught up.");
     }
 
-    public static IEnumerable<Finding> Versions(ClusterFacts cluster)
+    public static IEnumerable<Finding> Versions(ClusterDiagnostics cluster)
     {
         if (cluster.View.PendingUpgrade is var (state, advice))
         {
@@ -98,9 +99,9 @@ internal static class ClusterChecks
         }
     }
 
-    public static IEnumerable<Finding> Backups(ClusterFacts cluster)
+    public static IEnumerable<Finding> Backups(ClusterDiagnostics cluster)
     {
-        foreach (IGrouping<string, NodeFacts> unknown in cluster.Nodes.Where(node => node.Backups.Body is null).GroupBy(node => node.Backups.Failure))
+        foreach (IGrouping<string, NodeDiagnostics> unknown in cluster.Nodes.Where(node => node.Backups.Body is null).GroupBy(node => node.Backups.Failure))
         {
             yield return Finding.Skipped($"The backups of {Names(unknown)} are unknown: {unknown.Key}.", unknown.First().Backups.Status switch
             {
@@ -110,15 +111,15 @@ internal static class ClusterChecks
             });
         }
 
-        NodeFacts[] off = [.. cluster.Nodes.Where(node => node.Backups.Body is { Target: null })];
-        NodeFacts[] on = [.. cluster.Nodes.Where(node => node.Backups.Body is { Target: not null })];
+        NodeDiagnostics[] off = [.. cluster.Nodes.Where(node => node.Backups.Body is { Target: null })];
+        NodeDiagnostics[] on = [.. cluster.Nodes.Where(node => node.Backups.Body is { Target: not null })];
         if (off.Length > 0)
         {
             yield return Finding.Warning(on.Length == 0 ? "Automatic backups are off." : $"Automatic backups are off on {Names(off)}, but on for {Names(on)}.",
                 "Start every member with the same --backup-to. Replication does not protect against a mistaken delete.");
         }
 
-        foreach (NodeFacts node in on.Where(node => node.Backups.Body!.LastError is { Length: > 0 }))
+        foreach (NodeDiagnostics node in on.Where(node => node.Backups.Body!.LastError is { Length: > 0 }))
         {
             yield return Finding.Error($"The last backup of {node.Name} failed: {node.Backups.Body!.LastError!.TrimEnd('.')}.",
                 "Check that the target is reachable and has space, and that the credentials are valid. The node retries by itself.", node.Name);
@@ -131,7 +132,7 @@ internal static class ClusterChecks
     }
 
     /// <summary>The newest backup may be two intervals old, because a backup takes time and a leader change may interrupt it.</summary>
-    private static Finding BackupAge(NodeFacts[] nodes, DateTime now)
+    private static Finding BackupAge(NodeDiagnostics[] nodes, DateTime now)
     {
         const string Advice = "Look for the reason in the leader's log. Meanwhile, run kvctl snapshot save.";
         BackupStatus newest = nodes.Select(node => node.Backups.Body!).MaxBy(backups => backups.LastSuccess)!;

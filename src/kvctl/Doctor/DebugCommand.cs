@@ -36,7 +36,7 @@ internal static class DebugCommand
         }
 
         using NodeReader reader = new(session);
-        ClusterFacts cluster = await ClusterFacts.GatherAsync(session, reader, cancellationToken);
+        ClusterDiagnostics cluster = await ClusterDiagnostics.GatherAsync(session, reader, cancellationToken);
         if (!cluster.View.HasReachableNode)
         {
             session.Note("debug bundle: " + cluster.View.DescribeUnreachable(session));
@@ -45,12 +45,12 @@ internal static class DebugCommand
 
         cluster = cluster with { Nodes = [.. cluster.Nodes.Select(Redact)] };
         Diagnosis diagnosis = new(cluster);
-        Part[][] ofNodes = await Task.WhenAll(cluster.Nodes.Select((node, index) => ReadNodeAsync(reader, node, index + 1, cancellationToken)));
-        Part[] parts =
+        BundleFile[][] ofNodes = await Task.WhenAll(cluster.Nodes.Select((node, index) => ReadNodeAsync(reader, node, index + 1, cancellationToken)));
+        BundleFile[] parts =
         [
-            Part.Text("doctor.txt", diagnosis.ToText(int.MaxValue)),
-            Part.Text("doctor.json", diagnosis.ToJson()),
-            Part.Of("cluster.json", new(cluster.View.Cluster, Status: 0), ApiJson.Default.ClusterStatus),
+            BundleFile.Text("doctor.txt", diagnosis.ToText(int.MaxValue)),
+            BundleFile.Text("doctor.json", diagnosis.ToJson()),
+            BundleFile.Of("cluster.json", new(cluster.View.Cluster, Status: 0), ApiJson.Default.ClusterStatus),
             .. ofNodes.SelectMany(node => node),
         ];
         string[] missing = [.. cluster.View.Rows.Where(row => row.Status is null).Select(row => $"{row.Name ?? row.Address}: no response"),
@@ -61,15 +61,16 @@ internal static class DebugCommand
             json.WriteString("kvctlVersion", typeof(DebugCommand).Assembly.GetName().Version?.ToString(fieldCount: 3));
             Json.WriteTexts(json, "missing", missing);
         });
-        Save(path, parts.Prepend(Part.Text("manifest.json", manifest + "\n")));
+        Save(path, parts.Prepend(BundleFile.Text("manifest.json", manifest + "\n")));
         Array.ForEach(missing, part => session.Note($"missing in the bundle: {part}"));
         session.Print(session.IsJson
-            ? Json.Write(json => json.WriteString("file", path)) + "\n" : $"saved the diagnostics of {Words.Count(cluster.Nodes.Count, "member")} to {path}\n");
+            ? Json.Write(json => json.WriteString("file", path)) + "\n"
+            : $"saved the diagnostics of {TextFormat.Count(cluster.Nodes.Count, "member")} to {path}\n");
         return ExitCode.Ok;
     }
 
     /// <summary>Removes the backups' target and error text. Both come from outside RaftStore, and may quote credentials or a signed URL.</summary>
-    private static NodeFacts Redact(NodeFacts node)
+    private static NodeDiagnostics Redact(NodeDiagnostics node)
     {
         return node.Backups.Body is not { } backups ? node
             : node with { Backups = node.Backups with { Body = backups with { Target = Hide(backups.Target), LastError = Hide(backups.LastError) } } };
@@ -78,21 +79,21 @@ internal static class DebugCommand
     }
 
     /// <param name="number">Makes the folder name unique. During a replacement, two members have the same name.</param>
-    private static async Task<Part[]> ReadNodeAsync(NodeReader reader, NodeFacts node, int number, CancellationToken cancellationToken)
+    private static async Task<BundleFile[]> ReadNodeAsync(NodeReader reader, NodeDiagnostics node, int number, CancellationToken cancellationToken)
     {
         string folder = $"members/{number}-{string.Concat(node.Name.Where(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_').Take(63))}";
         return
         [
-            Part.Of($"{folder}/status.json", new(node.Status, Status: 200), ApiJson.Default.NodeStatus),
-            Part.Of($"{folder}/backups.json", node.Backups, ApiJson.Default.BackupStatus),
-            Part.Of($"{folder}/events.json", await reader.GetAsync(node.Endpoint, "/v1/events", ApiJson.Default.ClusterEventList, cancellationToken),
+            BundleFile.Of($"{folder}/status.json", new(node.Status, Status: 200), ApiJson.Default.NodeStatus),
+            BundleFile.Of($"{folder}/backups.json", node.Backups, ApiJson.Default.BackupStatus),
+            BundleFile.Of($"{folder}/events.json", await reader.GetAsync(node.Endpoint, "/v1/events", ApiJson.Default.ClusterEventList, cancellationToken),
                 ApiJson.Default.ClusterEventList),
             new($"{folder}/settings.json", await reader.GetAsync(node.Endpoint, "/v1/cluster/settings?consistency=stale", cancellationToken)),
             new($"{folder}/metrics.txt", await reader.GetAsync(node.Endpoint, "/metrics", cancellationToken)),
         ];
     }
 
-    private static void Save(string path, IEnumerable<Part> parts)
+    private static void Save(string path, IEnumerable<BundleFile> parts)
     {
         bool isCreated = false;
         try
@@ -100,7 +101,7 @@ internal static class DebugCommand
             using FileStream file = new(path, FileMode.CreateNew, FileAccess.Write);
             isCreated = true;
             using TarWriter archive = new(new GZipStream(file, CompressionLevel.Optimal));
-            foreach (Part part in parts.Where(part => part.Reply.Body is not null))
+            foreach (BundleFile part in parts.Where(part => part.Reply.Body is not null))
             {
                 archive.WriteEntry(new PaxTarEntry(TarEntryType.RegularFile, $"raftstore-debug/{part.Name}")
                 {
@@ -122,11 +123,11 @@ internal static class DebugCommand
     }
 
     /// <summary>A file of the bundle, or the reason why it is missing.</summary>
-    private sealed record Part(string Name, NodeReply<byte[]> Reply)
+    private sealed record BundleFile(string Name, NodeReply<byte[]> Reply)
     {
-        public static Part Text(string name, string text) => new(name, new(Encoding.UTF8.GetBytes(text), Status: 200));
+        public static BundleFile Text(string name, string text) => new(name, new(Encoding.UTF8.GetBytes(text), Status: 200));
 
-        public static Part Of<T>(string name, NodeReply<T> reply, JsonTypeInfo<T> type)
+        public static BundleFile Of<T>(string name, NodeReply<T> reply, JsonTypeInfo<T> type)
             where T : class => reply.Body is { } body ? Text(name, Json.Line(body, type)) : new(name, new(Body: null, reply.Status));
     }
 }

@@ -3,12 +3,12 @@ using RaftStore.Kvctl.Terminal;
 namespace RaftStore.Kvctl.Doctor;
 
 /// <summary>The findings of all checks, and their two output formats.</summary>
-internal sealed class Diagnosis(ClusterFacts cluster)
+internal sealed class Diagnosis(ClusterDiagnostics cluster)
 {
     /// <summary>The width of the label (severity and check name) in the text output.</summary>
     private const int LabelWidth = 23;
 
-    private static readonly (string Name, Func<ClusterFacts, IEnumerable<Finding>> Run)[] Checks =
+    private static readonly (string Name, Func<ClusterDiagnostics, IEnumerable<Finding>> Run)[] Checks =
     [
         ("members", ClusterChecks.Members),
         ("agreement", ClusterChecks.Agreement),
@@ -52,17 +52,17 @@ internal sealed class Diagnosis(ClusterFacts cluster)
     /// <param name="width">The longest line, in characters.</param>
     public string ToText(int width)
     {
-        StringBuilder text = new(Escape.Line(cluster.View.Headline) + "\n\n");
+        StringBuilder text = new(Escaper.Line(cluster.View.Headline) + "\n\n");
         foreach (Finding finding in Findings)
         {
-            string body = Escape.Line(finding.Message) + (finding.Advice is null ? "" : "\n→ " + Escape.Line(finding.Advice));
+            string body = Escaper.Line(finding.Message) + (finding.Advice is null ? "" : "\n→ " + Escaper.Line(finding.Advice));
             text.Append($"{NameOf(finding.Severity),-9}{finding.Check}".PadRight(LabelWidth))
-                .Append(Words.Wrap(body, width - LabelWidth).Replace("\n", "\n" + new string(' ', LabelWidth), StringComparison.Ordinal)).Append('\n');
+                .Append(TextFormat.Wrap(body, width - LabelWidth).Replace("\n", "\n" + new string(' ', LabelWidth), StringComparison.Ordinal)).Append('\n');
         }
 
         return $"{text}\n{Count(Severity.Error)}, {Count(Severity.Warning)}\n";
 
-        string Count(Severity severity) => Words.Count(Findings.Count(finding => finding.Severity == severity), NameOf(severity));
+        string Count(Severity severity) => TextFormat.Count(Findings.Count(finding => finding.Severity == severity), NameOf(severity));
     }
 
     private static string NameOf(Severity severity) => severity.ToString().ToLowerInvariant();

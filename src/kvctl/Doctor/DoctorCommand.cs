@@ -17,7 +17,7 @@ internal static class DoctorCommand
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             using NodeReader reader = new(session);
-            ClusterFacts cluster = await ClusterFacts.GatherAsync(session, reader, cancellationToken);
+            ClusterDiagnostics cluster = await ClusterDiagnostics.GatherAsync(session, reader, cancellationToken);
             Diagnosis diagnosis = new(cluster);
             if (!cluster.View.HasReachableNode && !session.IsJson)
             {

@@ -1,5 +1,5 @@
 using RaftStore.Contracts;
-using static RaftStore.Kvctl.Doctor.Units;
+using static RaftStore.Kvctl.Doctor.UnitFormatter;
 
 namespace RaftStore.Kvctl.Doctor;
 
@@ -24,11 +24,11 @@ internal static class NodeChecks
     /// <summary>Warn this long before a certificate expires. The server logs its own warning at the same threshold.</summary>
     private static readonly TimeSpan RenewalPeriod = TimeSpan.FromDays(30);
 
-    public static IEnumerable<Finding> Sync(ClusterFacts cluster)
+    public static IEnumerable<Finding> Sync(ClusterDiagnostics cluster)
     {
         const string Advice = "Put the data directory on an SSD, and keep other heavy writers off that disk. iostat -x 1 shows its load.";
-        NodeFacts[] nodes = [.. cluster.Nodes.Where(node => node.Status.SyncLatency is { MaxUs: > 0 })];
-        foreach (NodeFacts node in nodes.Where(node => node.Status.SyncLatency!.P99Us > SlowSyncUs))
+        NodeDiagnostics[] nodes = [.. cluster.Nodes.Where(node => node.Status.SyncLatency is { MaxUs: > 0 })];
+        foreach (NodeDiagnostics node in nodes.Where(node => node.Status.SyncLatency!.P99Us > SlowSyncUs))
         {
             string found = $"{node.Name} needs {P99(node)} to sync its log (99th percentile).";
             yield return node.Status.SyncLatency!.P99Us / 1000 >= (node.Status.Timeouts?.ElectionTimeoutMinMs ?? DefaultElectionTimeoutMs) / 2
@@ -41,20 +41,20 @@ internal static class NodeChecks
             yield return Finding.Ok($"The slowest disk, on {slowest.Name}, syncs in {P99(slowest)} (99th percentile).");
         }
 
-        static string P99(NodeFacts node) => Time(TimeSpan.FromMicroseconds(Math.Min(node.Status.SyncLatency!.P99Us, int.MaxValue)));
+        static string P99(NodeDiagnostics node) => Time(TimeSpan.FromMicroseconds(Math.Min(node.Status.SyncLatency!.P99Us, int.MaxValue)));
     }
 
-    public static IEnumerable<Finding> Clock(ClusterFacts cluster)
+    public static IEnumerable<Finding> Clock(ClusterDiagnostics cluster)
     {
         const string Advice = "Synchronize the clock with NTP. Consensus does not need it, but certificates, logins, backups and restores do.";
-        NodeFacts[] nodes = [.. cluster.Nodes.Where(node => node.Clock is not null).OrderBy(node => node.Clock!.Ahead)];
+        NodeDiagnostics[] nodes = [.. cluster.Nodes.Where(node => node.Clock is not null).OrderBy(node => node.Clock!.Ahead)];
         if (nodes.Length == 0)
         {
             yield break;
         }
 
         // The median is the reference, so that one wrong clock does not make the others look wrong. This machine's clock breaks a tie.
-        NodeFacts reference = nodes[((nodes.Length - 1) / 2)..((nodes.Length / 2) + 1)].MinBy(node => node.Clock!.Ahead.Duration())!;
+        NodeDiagnostics reference = nodes[((nodes.Length - 1) / 2)..((nodes.Length / 2) + 1)].MinBy(node => node.Clock!.Ahead.Duration())!;
         foreach ((string? name, ClockOffset clock) in nodes.Select(node => ((string?)node.Name, node.Clock!)).Append((null, new(default, default))))
         {
             TimeSpan ahead = clock.Ahead - reference.Clock!.Ahead;
@@ -70,7 +70,7 @@ internal static class NodeChecks
             : $"The clocks of {Names(nodes.OrderBy(node => node.Name))} differ by {Time(nodes[^1].Clock!.Ahead - nodes[0].Clock!.Ahead)}.");
     }
 
-    public static IEnumerable<Finding> Limits(ClusterFacts cluster)
+    public static IEnumerable<Finding> Limits(ClusterDiagnostics cluster)
     {
         const string MakeSpace = "Delete keys, or raise --max-memory of the smallest voter (and quotaBytes or --quota, if you set them).";
         foreach (Finding finding in cluster.Nodes.SelectMany(NodeLimits))
@@ -97,16 +97,16 @@ internal static class NodeChecks
         static double Share(NodeQuota quota) => ((double)(quota.UsedBytes ?? 0) - (quota.HistoryBytes ?? 0)) / quota.LimitBytes;
     }
 
-    public static IEnumerable<Finding> Memory(ClusterFacts cluster)
+    public static IEnumerable<Finding> Memory(ClusterDiagnostics cluster)
     {
         const string Advice = "Raise its --max-memory, or delete keys. kvctl status shows what uses the memory.";
-        foreach (NodeFacts node in cluster.Nodes.Where(node => node.Status.HasMemory == false))
+        foreach (NodeDiagnostics node in cluster.Nodes.Where(node => node.Status.HasMemory == false))
         {
             yield return Finding.Error($"{node.Name} is short of memory. As leader, it refuses puts.", Advice, node.Name);
         }
 
-        NodeFacts[] nodes = [.. cluster.Nodes.Where(node => node.Status.Memory is { LimitBytes: > 0 }).OrderBy(node => node.Status.Memory!.LimitBytes)];
-        foreach (NodeFacts node in nodes.Where(node => node.Status.HasMemory != false && Share(node) >= HighMemoryUse))
+        NodeDiagnostics[] nodes = [.. cluster.Nodes.Where(node => node.Status.Memory is { LimitBytes: > 0 }).OrderBy(node => node.Status.Memory!.LimitBytes)];
+        foreach (NodeDiagnostics node in nodes.Where(node => node.Status.HasMemory != false && Share(node) >= HighMemoryUse))
         {
             yield return Finding.Warning(Use(node), Advice, node.Name);
         }
@@ -123,15 +123,15 @@ internal static class NodeChecks
             yield return Finding.Ok($"{Use(fullest)} No member is closer to its limit.");
         }
 
-        static long Budget(NodeFacts node) => node.Status.Memory!.LimitBytes;
-        static double Share(NodeFacts node) => (double)node.Status.Memory!.UsedBytes / Budget(node);
-        static string Use(NodeFacts node) => $"{node.Name} uses {Size(node.Status.Memory!.UsedBytes)} of its memory budget of {Size(Budget(node))}.";
+        static long Budget(NodeDiagnostics node) => node.Status.Memory!.LimitBytes;
+        static double Share(NodeDiagnostics node) => (double)node.Status.Memory!.UsedBytes / Budget(node);
+        static string Use(NodeDiagnostics node) => $"{node.Name} uses {Size(node.Status.Memory!.UsedBytes)} of its memory budget of {Size(Budget(node))}.";
     }
 
-    public static IEnumerable<Finding> Certificates(ClusterFacts cluster)
+    public static IEnumerable<Finding> Certificates(ClusterDiagnostics cluster)
     {
         const string Advice = "Replace its files with a renewed certificate. The node reloads them without a restart.";
-        NodeFacts[] nodes = [.. cluster.Nodes.Where(node => node.Status.Certificates is not null)];
+        NodeDiagnostics[] nodes = [.. cluster.Nodes.Where(node => node.Status.Certificates is not null)];
         var all = nodes.SelectMany(node => node.Status.Certificates!.Select(one => (node.Name, one.For, Left: one.NotAfter.ToUniversalTime() - cluster.Now)))
             .OrderBy(one => one.Left).ToArray();
         foreach ((string name, string purpose, TimeSpan left) in all.Where(one => one.Left < RenewalPeriod))
@@ -141,7 +141,7 @@ internal static class NodeChecks
                 : Finding.Error($"The certificate of {name} for {purpose} expired {Time(left)} ago.", Advice, name);
         }
 
-        foreach (NodeFacts node in nodes)
+        foreach (NodeDiagnostics node in nodes)
         {
             ClusterMember? member = cluster.View.Rows.FirstOrDefault(row => row.Status == node.Status)?.Member;
             foreach ((string purpose, string? url) in new[] { ("clients", member?.Client), ("nodes", $"tcp://{member?.Peer}") })
@@ -161,7 +161,7 @@ internal static class NodeChecks
         }
     }
 
-    private static IEnumerable<Finding> NodeLimits(NodeFacts node)
+    private static IEnumerable<Finding> NodeLimits(NodeDiagnostics node)
     {
         if (node.Status.HasLogSpace == false)
         {

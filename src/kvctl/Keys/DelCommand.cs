@@ -92,7 +92,7 @@ internal static class DelCommand
 
                 if (Environment.TickCount64 >= nextProgressMs)
                 {
-                    session.Note(string.Create(CultureInfo.InvariantCulture, $"deleted {Words.Count(deleted, "key")} so far"));
+                    session.Note(string.Create(CultureInfo.InvariantCulture, $"deleted {TextFormat.Count(deleted, "key")} so far"));
                     nextProgressMs = Environment.TickCount64 + ProgressPeriodMs;
                 }
             }
@@ -100,7 +100,8 @@ internal static class DelCommand
         catch (Exception e) when (e is RaftStoreException or OperationCanceledException)
         {
             session.Note(
-                string.Create(CultureInfo.InvariantCulture, $"stopped after {Words.Count(deleted, "key")}; run the same command again to delete the rest"));
+                string.Create(CultureInfo.InvariantCulture,
+                    $"stopped after {TextFormat.Count(deleted, "key")}; run the same command again to delete the rest"));
             throw;
         }
     }

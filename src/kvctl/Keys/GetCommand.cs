@@ -84,7 +84,7 @@ internal static class GetCommand
 
         if (result.Item is not { } item)
         {
-            session.Note($"no such key{(options.Revision is { } revision ? $" at revision {revision}" : "")}: {Escape.Line(key)}");
+            session.Note($"no such key{(options.Revision is { } revision ? $" at revision {revision}" : "")}: {Escaper.Line(key)}");
             return ExitCode.NotFound;
         }
 
@@ -104,7 +104,7 @@ internal static class GetCommand
         }
         else if (session.Io.IsOutputTerminal)
         {
-            session.Print(Escape.Terminal(item.Value.Span));
+            session.Print(Escaper.Terminal(item.Value.Span));
             session.Io.Output.Write(NewLine);
         }
         else
@@ -120,8 +120,8 @@ internal static class GetCommand
         string staleness = result.Staleness is { } age
             ? string.Create(CultureInfo.InvariantCulture, $"staleness        at most {age.TotalMilliseconds:0} ms\n") : "";
         return string.Create(CultureInfo.InvariantCulture, $"""
-            key              {Escape.Line(item.Key.Span)}
-            size             {Words.Count(item.Value.Length, "byte")}
+            key              {Escaper.Line(item.Key.Span)}
+            size             {TextFormat.Count(item.Value.Length, "byte")}
             create revision  {item.CreateRevision}
             mod revision     {item.ModRevision}
             version          {item.Version}

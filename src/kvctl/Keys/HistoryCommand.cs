@@ -28,16 +28,16 @@ internal static class HistoryCommand
             }
 
             string name = session.Parsed.GetValue(key)!;
-            IAsyncEnumerable<Step> steps = WalkAsync(session, Session.KeyBytes("key", name), cancellationToken);
+            IAsyncEnumerable<HistoryEntry> steps = WalkAsync(session, Session.KeyBytes("key", name), cancellationToken);
             return session.IsJson ? PrintJsonAsync(session, steps, limitValue) : PrintTextAsync(session, steps, limitValue, name);
         });
         return command;
     }
 
-    private static async Task<int> PrintTextAsync(Session session, IAsyncEnumerable<Step> steps, long limit, string key)
+    private static async Task<int> PrintTextAsync(Session session, IAsyncEnumerable<HistoryEntry> steps, long limit, string key)
     {
         long count = 0;
-        await foreach (Step step in steps)
+        await foreach (HistoryEntry step in steps)
         {
             if (step.Compacted)
             {
@@ -46,7 +46,7 @@ internal static class HistoryCommand
             }
 
             session.Print(step.Item is { } item
-                ? string.Create(CultureInfo.InvariantCulture, $"{item.ModRevision}\t{item.Version}\t{Escape.Line(item.Value.Span)}\n")
+                ? string.Create(CultureInfo.InvariantCulture, $"{item.ModRevision}\t{item.Version}\t{Escaper.Line(item.Value.Span)}\n")
                 : string.Create(CultureInfo.InvariantCulture, $"{step.DeletedRevision}\tdeleted\n"));
             if (++count == limit)
             {
@@ -59,18 +59,18 @@ internal static class HistoryCommand
             return ExitCode.Ok;
         }
 
-        session.Note($"no such key: {Escape.Line(key)}");
+        session.Note($"no such key: {Escaper.Line(key)}");
         return ExitCode.NotFound;
     }
 
-    private static async Task<int> PrintJsonAsync(Session session, IAsyncEnumerable<Step> steps, long limit)
+    private static async Task<int> PrintJsonAsync(Session session, IAsyncEnumerable<HistoryEntry> steps, long limit)
     {
         await using Utf8JsonWriter json = Json.To(session.Io.Output);
         long count = 0;
         bool isCompacted = false;
         json.WriteStartObject();
         json.WriteStartArray("versions");
-        await foreach (Step step in steps)
+        await foreach (HistoryEntry step in steps)
         {
             isCompacted = step.Compacted;
             if (isCompacted)
@@ -106,7 +106,7 @@ internal static class HistoryCommand
     }
 
     /// <summary>Lists a key's versions, newest first, by reading at earlier revisions. Stops at a missing key or a compacted revision.</summary>
-    private static async IAsyncEnumerable<Step> WalkAsync(Session session, ReadOnlyMemory<byte> key,
+    private static async IAsyncEnumerable<HistoryEntry> WalkAsync(Session session, ReadOnlyMemory<byte> key,
         [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         long? revision = null;
@@ -115,7 +115,7 @@ internal static class HistoryCommand
             GetResult? result = await ReadAsync(session, key, revision, cancellationToken);
             if (result is null)
             {
-                yield return new Step(null, 0, Compacted: true);
+                yield return new HistoryEntry(null, 0, Compacted: true);
                 yield break;
             }
 
@@ -125,7 +125,7 @@ internal static class HistoryCommand
                 yield break;
             }
 
-            yield return new Step(result.Item, result.Item is null ? made : 0, Compacted: false);
+            yield return new HistoryEntry(result.Item, result.Item is null ? made : 0, Compacted: false);
             revision = made - 1;
         }
     }
@@ -144,5 +144,5 @@ internal static class HistoryCommand
     }
 
     /// <summary>An entry of the history: a version, a deletion, or the compaction boundary.</summary>
-    private sealed record Step(KvItem? Item, long DeletedRevision, bool Compacted);
+    private sealed record HistoryEntry(KvItem? Item, long DeletedRevision, bool Compacted);
 }

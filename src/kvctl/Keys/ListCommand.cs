@@ -94,10 +94,10 @@ internal static class ListCommand
             var text = new StringBuilder();
             foreach (KvItem item in page.Items)
             {
-                text.Append(Escape.Line(item.Key.Span));
+                text.Append(Escaper.Line(item.Key.Span));
                 if (!options.KeysOnly)
                 {
-                    text.Append('\t').Append(Escape.Line(item.Value.Span));
+                    text.Append('\t').Append(Escaper.Line(item.Value.Span));
                 }
 
                 text.Append('\n');

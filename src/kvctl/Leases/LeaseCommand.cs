@@ -128,7 +128,7 @@ internal static class LeaseCommand
             }
 
             session.Print(session.IsJson ? ToJson(lease) : $"ttl {Seconds(lease.Ttl)}, remaining {Seconds(lease.Remaining!.Value)}\n"
-                + string.Concat(lease.Keys!.Select(key => Escape.Line(key.Span) + "\n")));
+                + string.Concat(lease.Keys!.Select(key => Escaper.Line(key.Span) + "\n")));
             return ExitCode.Ok;
         });
         return command;

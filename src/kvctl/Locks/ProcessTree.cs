@@ -43,14 +43,14 @@ internal sealed partial class ProcessTree(Process root)
         }
     }
 
-    private static Entry? Read(string directory)
+    private static ProcessEntry? Read(string directory)
     {
         try
         {
             // After the name in parentheses, field 1 is the state, field 2 is the parent's id and field 20 is the start time; see proc(5).
             return int.TryParse(Path.GetFileName(directory), CultureInfo.InvariantCulture, out int id)
                 && File.ReadAllText(Path.Combine(directory, "stat")).Split(") ")[^1].Split(' ') is [not "Z", var parent, ..] fields
-                    ? new Entry(id, int.Parse(parent, CultureInfo.InvariantCulture), fields[19]) : null;
+                    ? new ProcessEntry(id, int.Parse(parent, CultureInfo.InvariantCulture), fields[19]) : null;
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -65,7 +65,7 @@ internal sealed partial class ProcessTree(Process root)
     {
         lock (_gate)
         {
-            Entry[] all = OperatingSystem.IsLinux() ? [.. Directory.EnumerateDirectories("/proc").Select(Read).OfType<Entry>()] : [];
+            ProcessEntry[] all = OperatingSystem.IsLinux() ? [.. Directory.EnumerateDirectories("/proc").Select(Read).OfType<ProcessEntry>()] : [];
             List<int> running = root.HasExited ? [] : [root.Id];
             _seen.IntersectWith(all.Select(entry => (entry.Id, entry.Started)));
             running.AddRange(_seen.Select(seen => seen.Id));
@@ -79,5 +79,5 @@ internal sealed partial class ProcessTree(Process root)
         }
     }
 
-    private sealed record Entry(int Id, int Parent, string Started);
+    private sealed record ProcessEntry(int Id, int Parent, string Started);
 }

@@ -7,7 +7,7 @@ namespace RaftStore.Kvctl.Migration;
 /// <summary>Watches a range. It keeps only the newest pending change of each key, so its memory is bounded by the number of keys.</summary>
 /// <param name="source">The store to follow.</param>
 /// <param name="after">The watch starts after this revision.</param>
-internal sealed class ChangeFeed(EtcdClient source, KeySpan range, long after)
+internal sealed class ChangeFeed(EtcdClient source, EtcdKeyRange range, long after)
 {
     /// <summary>The maximum number of queued watch responses. The queue is merged after every copied batch.</summary>
     private const int MaxResponses = 64;

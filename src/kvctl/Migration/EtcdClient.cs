@@ -7,7 +7,7 @@ namespace RaftStore.Kvctl.Migration;
 /// <summary>A gRPC client for etcd or RaftStore. It retries a failed call on the next endpoint, so every call must be idempotent.</summary>
 /// <param name="endpoints">The store's client addresses.</param>
 /// <param name="timeout">How long one attempt may take.</param>
-internal sealed class EtcdClient(IReadOnlyList<Uri> endpoints, EtcdAccess access, TimeSpan timeout) : IDisposable
+internal sealed class EtcdClient(IReadOnlyList<Uri> endpoints, EtcdCredentials access, TimeSpan timeout) : IDisposable
 {
     /// <summary>How many times each endpoint is tried before a call fails.</summary>
     private const int MaxRounds = 4;

@@ -8,7 +8,7 @@ namespace RaftStore.Kvctl.Migration;
 /// <summary>Copies an etcd cluster into another store, mirrors changes until the cutover, and then compares both stores.</summary>
 /// <remarks>Locks and elections order their waiters by create revision. So the keys of each directory (the name up to the last slash) are created in their
 /// original order.</remarks>
-internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient target, KeySpan range, LeaseCopies leases)
+internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient target, EtcdKeyRange range, LeaseMirror leases)
 {
     /// <summary>Keys in one transaction; etcd's limit is 128 operations.</summary>
     private const int MaxBatchKeys = 100;
@@ -44,17 +44,17 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
         List<KeyValue> keys = await ListAsync(source, cancellationToken);
         await DeleteOthersAsync(keys, deletesOthers, cancellationToken);
         await BumpRevisionAsync(sourceRevision, cancellationToken);
-        session.Note($"copying {Words.Count(keys.Count, "key")}");
+        session.Note($"copying {TextFormat.Count(keys.Count, "key")}");
         keys.Sort((left, right) =>
             left.CreateRevision.CompareTo(right.CreateRevision) is var order and not 0 ? order : left.Key.Span.SequenceCompareTo(right.Key.Span));
         Task copying = Task.WhenAll(keys
-            .GroupBy(key => unchecked((uint)KeyComparer.Instance.GetHashCode(CreationOrder.DirectoryOf(key.Key))) % Parallelism)
+            .GroupBy(key => unchecked((uint)KeyComparer.Instance.GetHashCode(CreationOrderGuard.DirectoryOf(key.Key))) % Parallelism)
             .Select(lane => CopyAsync([.. lane.Select(key => key.Key)], cancellationToken)));
         while (!copying.IsCompleted)
         {
             await Task.WhenAny(copying, Task.Delay(MergePeriod, CancellationToken.None));
             feed.Merge();
-            Show($"copied {Copied} of {Words.Count(keys.Count, "key")}");
+            Show($"copied {Copied} of {TextFormat.Count(keys.Count, "key")}");
         }
 
         await copying;
@@ -85,20 +85,20 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
             }
 
             await WriteAsync(feed.Take(MaxBatchKeys), CancellationToken.None);
-            Show($"followed {Words.Count(feed.Seen, "change")}, {feed.Waiting} waiting");
+            Show($"followed {TextFormat.Count(feed.Seen, "change")}, {feed.Waiting} waiting");
         }
     }
 
     /// <summary>Compares the stores. Changes are still copied during the comparison.</summary>
     /// <returns>The keys that remain different.</returns>
-    public async Task<List<KeyPair>> CompareAsync(ChangeFeed feed, CancellationToken cancellationToken)
+    public async Task<List<ComparedKey>> CompareAsync(ChangeFeed feed, CancellationToken cancellationToken)
     {
         await CatchUpAsync(feed, cancellationToken);
-        IAsyncEnumerable<KeyPair> differences = StoreListing.CompareAsync(
+        IAsyncEnumerable<ComparedKey> differences = StoreListing.CompareAsync(
             StoreListing.ListAsync(source, range, keysOnly: false, cancellationToken),
             StoreListing.ListAsync(target, range, keysOnly: false, cancellationToken),
             cancellationToken);
-        List<KeyPair> different = await differences.Take(MaxDifferences).ToListAsync(cancellationToken);
+        List<ComparedKey> different = await differences.Take(MaxDifferences).ToListAsync(cancellationToken);
         for (int i = 0; i < MaxComparisons && different.Count > 0; i++)
         {
             await Task.Delay(ComparisonDelay, cancellationToken);
@@ -148,16 +148,17 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
         }
     }
 
-    private async Task<List<KeyPair>> CompareAsync(List<ReadOnlyMemory<byte>> keys, CancellationToken cancellationToken)
+    private async Task<List<ComparedKey>> CompareAsync(List<ReadOnlyMemory<byte>> keys, CancellationToken cancellationToken)
     {
-        List<KeyPair> different = [];
+        List<ComparedKey> different = [];
         foreach (ReadOnlyMemory<byte>[] some in keys.Chunk(MaxBatchKeys))
         {
             Dictionary<ReadOnlyMemory<byte>, KeyValue> copies = (await ReadAsync(target, [.. some], cancellationToken))
                 .ToDictionary(item => item.Key, KeyComparer.Instance);
             Dictionary<ReadOnlyMemory<byte>, KeyValue> originals = (await ReadAsync(source, [.. some], cancellationToken))
                 .ToDictionary(item => item.Key, KeyComparer.Instance);
-            different.AddRange(some.Select(key => new KeyPair(originals.GetValueOrDefault(key), copies.GetValueOrDefault(key))).Where(pair => !pair.AreEqual));
+            different.AddRange(some.Select(key => new ComparedKey(originals.GetValueOrDefault(key), copies.GetValueOrDefault(key)))
+                .Where(pair => !pair.AreEqual));
         }
 
         return different;
@@ -182,7 +183,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
         if (others.Count > 0 && !deletesOthers)
         {
             throw new UsageException(
-                $"{target.Name} has {Words.Count(others.Count, "key")} that {source.Name} does not have, such as '{Escape.Line(others[0].Key.Span)}'. "
+                $"{target.Name} has {TextFormat.Count(others.Count, "key")} that {source.Name} does not have, such as '{Escaper.Line(others[0].Key.Span)}'. "
                 + "Import into an empty cluster, or add --delete to delete such keys");
         }
 
@@ -203,7 +204,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
     private async Task WriteAsync(List<Event> changes, CancellationToken cancellationToken)
     {
         List<RequestOp> batch = [];
-        CreationOrder order = new();
+        CreationOrderGuard order = new();
         long bytes = 0;
         foreach (Event change in changes)
         {
@@ -211,7 +212,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
             if (batch.Count > 0 && (bytes + item.Value.Length > StoreListing.PageBytes || !order.Allows(item.Key)))
             {
                 await SendAsync(batch, cancellationToken);
-                order = new CreationOrder();
+                order = new CreationOrderGuard();
                 bytes = 0;
             }
 
@@ -245,7 +246,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
         }
         catch (EtcdException e) when (e.Code == StatusCode.InvalidArgument && batch is [{ RequestPut: { } tooLarge }])
         {
-            throw new EtcdException($"the value of '{Escape.Line(tooLarge.Key.Span)}' has {tooLarge.Value.Length} bytes, more than the cluster allows. "
+            throw new EtcdException($"the value of '{Escaper.Line(tooLarge.Key.Span)}' has {tooLarge.Value.Length} bytes, more than the cluster allows. "
                 + "Raise the limit with kvctl settings set valueBytesMax=16MiB, and run the same command again", e.Code);
         }
 
@@ -264,7 +265,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
 
 /// <summary>Keeps the creation order within a directory. Keys of one transaction share a revision and are ordered by name, so the names in a batch must be in
 /// ascending order.</summary>
-internal sealed class CreationOrder
+internal sealed class CreationOrderGuard
 {
     private readonly Dictionary<ReadOnlyMemory<byte>, ReadOnlyMemory<byte>> _last = new(KeyComparer.Instance);
 

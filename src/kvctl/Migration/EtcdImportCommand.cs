@@ -14,10 +14,10 @@ internal static class EtcdImportCommand
     /// <param name="cancellationToken">Cancelled by Ctrl-C, which starts the cutover.</param>
     public static async Task<int> RunAsync(Session session, EtcdImportOptions options, CancellationToken cancellationToken)
     {
-        KeySpan range = KeySpan.OfPrefix(options.Prefix);
-        using EtcdClient source = new(options.Source, EtcdAccess.Read(session.Io.Environment), session.Timeout);
-        using EtcdClient target = new(session.Endpoints, EtcdAccess.Of(session), session.Timeout);
-        LeaseCopies leases = new(source, target, copiesUnused: options.Prefix.Length == 0);
+        EtcdKeyRange range = EtcdKeyRange.OfPrefix(options.Prefix);
+        using EtcdClient source = new(options.Source, EtcdCredentials.Read(session.Io.Environment), session.Timeout);
+        using EtcdClient target = new(session.Endpoints, EtcdCredentials.Of(session), session.Timeout);
+        LeaseMirror leases = new(source, target, copiesUnused: options.Prefix.Length == 0);
         EtcdImport import = new(session, source, target, range, leases);
         using CancellationTokenSource end = new();
         Task background = Task.CompletedTask;
@@ -41,8 +41,8 @@ internal static class EtcdImportCommand
                 await import.CopyAsync(feed, first.Header.Revision, options.DeletesOthers, copying.Token);
                 if (!options.IsOnce)
                 {
-                    session.Note($"copied {Words.Count(import.Copied, "key")} and {Words.Count(leases.Count, "lease")}; following the changes. Stop the "
-                        + "programs that write to etcd, press Ctrl-C here, and start them with the new address");
+                    session.Note($"copied {TextFormat.Count(import.Copied, "key")} and {TextFormat.Count(leases.Count, "lease")}; following the changes. "
+                        + "Stop the programs that write to etcd, press Ctrl-C here, and start them with the new address");
                     await import.FollowAsync(feed, copying.Token);
                 }
             }
@@ -60,7 +60,7 @@ internal static class EtcdImportCommand
             session.Note("comparing both stores; press Ctrl-C again to stop");
             using CancellationTokenSource abort = new();
             using PosixSignalRegistration again = PosixSignalRegistration.Create(PosixSignal.SIGINT, _ => abort.Cancel());
-            List<KeyPair> different = await import.CompareAsync(feed, abort.Token);
+            List<ComparedKey> different = await import.CompareAsync(feed, abort.Token);
             return Report(session, import, leases, feed, different, await EtcdImport.IsWrittenToAsync(feed, abort.Token), options.IsOnce);
         }
         catch (EtcdException e)
@@ -76,7 +76,7 @@ internal static class EtcdImportCommand
     }
 
     /// <summary>Renews the leases. If that fails, the copy is cancelled.</summary>
-    private static async Task KeepAliveAsync(LeaseCopies leases, CancellationTokenSource copying, CancellationToken cancellationToken)
+    private static async Task KeepAliveAsync(LeaseMirror leases, CancellationTokenSource copying, CancellationToken cancellationToken)
     {
         try
         {
@@ -90,13 +90,13 @@ internal static class EtcdImportCommand
     }
 
     private static int Report(
-        Session session, EtcdImport import, LeaseCopies leases, ChangeFeed feed, List<KeyPair> different, bool isWrittenTo, bool isOnce)
+        Session session, EtcdImport import, LeaseMirror leases, ChangeFeed feed, List<ComparedKey> different, bool isWrittenTo, bool isOnce)
     {
-        foreach (KeyPair pair in different.Take(DifferencesShown))
+        foreach (ComparedKey pair in different.Take(DifferencesShown))
         {
             string how = pair.Left is null ? "only the cluster has it" : pair.Right is null ? "only etcd has it"
                 : pair.Left.Lease != pair.Right.Lease ? "its lease differs" : "its value differs";
-            session.Note($"'{Escape.Line(pair.Key.Span)}': {how}");
+            session.Note($"'{Escaper.Line(pair.Key.Span)}': {how}");
         }
 
         if (isWrittenTo)
@@ -113,9 +113,9 @@ internal static class EtcdImportCommand
                 json.WriteNumber("different", different.Count);
                 json.WriteBoolean("stillWritten", isWrittenTo);
             }) + "\n"
-            : $"{Words.Count(import.Copied, "key")} copied, {Words.Count(feed.Seen, "change")} followed, {Words.Count(leases.Count, "lease")}; "
+            : $"{TextFormat.Count(import.Copied, "key")} copied, {TextFormat.Count(feed.Seen, "change")} followed, {TextFormat.Count(leases.Count, "lease")}; "
                 + (different.Count == 0
-                    ? "both stores are equal\n" : $"{Words.Count(different.Count, "key")} differ. Does something still write to one of them?\n"));
+                    ? "both stores are equal\n" : $"{TextFormat.Count(different.Count, "key")} differ. Does something still write to one of them?\n"));
         return different.Count == 0 && (isOnce || !isWrittenTo) ? ExitCode.Ok : ExitCode.CheckFailed;
     }
 }

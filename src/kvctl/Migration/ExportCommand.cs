@@ -34,12 +34,12 @@ internal static class ExportCommand
                 keys++;
                 if (Environment.TickCount64 >= nextProgressMs)
                 {
-                    session.Note($"exported {Words.Count(keys, "key")} so far");
+                    session.Note($"exported {TextFormat.Count(keys, "key")} so far");
                     nextProgressMs = Environment.TickCount64 + ProgressPeriodMs;
                 }
             }
 
-            session.Note($"exported {Words.Count(keys, "key")}");
+            session.Note($"exported {TextFormat.Count(keys, "key")}");
             return ExitCode.Ok;
         });
         return command;

@@ -99,7 +99,7 @@ internal static class ImportCommand
                 bytes += key.Length + value.Length;
                 if (Environment.TickCount64 >= nextProgressMs)
                 {
-                    session.Note($"imported {Words.Count(written, "key")} so far");
+                    session.Note($"imported {TextFormat.Count(written, "key")} so far");
                     nextProgressMs = Environment.TickCount64 + ProgressPeriodMs;
                 }
             }
@@ -108,11 +108,11 @@ internal static class ImportCommand
         }
         catch (UsageException e)
         {
-            throw new UsageException($"{e.Message}. {Words.Count(written, "key")} imported before it; correct the file and run the same command again");
+            throw new UsageException($"{e.Message}. {TextFormat.Count(written, "key")} imported before it; correct the file and run the same command again");
         }
         catch (Exception e) when (e is RaftStoreException or OperationCanceledException)
         {
-            session.Note($"stopped after {Words.Count(written, "key")}, for the following reason; run the same command again to import the rest");
+            session.Note($"stopped after {TextFormat.Count(written, "key")}, for the following reason; run the same command again to import the rest");
             throw;
         }
         catch (DecoderFallbackException)
@@ -120,7 +120,7 @@ internal static class ImportCommand
             throw new UsageException($"{what} is not UTF-8 text; kvctl export writes such files");
         }
 
-        session.Print(session.IsJson ? Json.Write(json => json.WriteNumber("imported", written)) + "\n" : $"imported {Words.Count(written, "key")}\n");
+        session.Print(session.IsJson ? Json.Write(json => json.WriteNumber("imported", written)) + "\n" : $"imported {TextFormat.Count(written, "key")}\n");
         return ExitCode.Ok;
     }
 

@@ -16,7 +16,7 @@ internal static class StoreListing
 
     /// <summary>Lists a range in key order. Each page shows the store at the time that page is read.</summary>
     public static async IAsyncEnumerable<KeyValue> ListAsync(
-        EtcdClient store, KeySpan range, bool keysOnly, [EnumeratorCancellation] CancellationToken cancellationToken)
+        EtcdClient store, EtcdKeyRange range, bool keysOnly, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         int limit = keysOnly ? MaxPageKeys : MinPageKeys;
         while (true)
@@ -42,7 +42,7 @@ internal static class StoreListing
     /// <summary>Finds the keys that differ between two stores.</summary>
     /// <param name="left">The first store's keys, sorted.</param>
     /// <param name="right">The second store's keys, sorted.</param>
-    public static async IAsyncEnumerable<KeyPair> CompareAsync(
+    public static async IAsyncEnumerable<ComparedKey> CompareAsync(
         IAsyncEnumerable<KeyValue> left, IAsyncEnumerable<KeyValue> right, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         await using IAsyncEnumerator<KeyValue> lefts = left.GetAsyncEnumerator(cancellationToken);
@@ -52,7 +52,7 @@ internal static class StoreListing
         while (one is not null || other is not null)
         {
             int order = one is null ? 1 : other is null ? -1 : one.Key.Span.SequenceCompareTo(other.Key.Span);
-            KeyPair pair = new(order <= 0 ? one : null, order >= 0 ? other : null);
+            ComparedKey pair = new(order <= 0 ? one : null, order >= 0 ? other : null);
             if (!pair.AreEqual)
             {
                 yield return pair;
@@ -67,7 +67,7 @@ internal static class StoreListing
 }
 
 /// <summary>The same key in two stores. A side is null if that store lacks the key.</summary>
-internal readonly record struct KeyPair(KeyValue? Left, KeyValue? Right)
+internal readonly record struct ComparedKey(KeyValue? Left, KeyValue? Right)
 {
     public ReadOnlyMemory<byte> Key => (Left ?? Right)!.Key;
 

@@ -107,7 +107,7 @@ internal sealed class GlobalOptions
     public string? CaFile(ParseResult parsed, CommandIo io) => Path(parsed, io, _caFile, "KVCTL_CACERT");
 
     /// <summary>Selects the cluster. The command line takes precedence, then KVCTL_ENDPOINTS, then the current saved context.</summary>
-    public Target Target(ParseResult parsed, CommandIo io)
+    public TargetCluster Target(ParseResult parsed, CommandIo io)
     {
         string? given = parsed.GetValue(_endpoints);
         string? name = parsed.GetValue(_context);
@@ -119,13 +119,13 @@ internal sealed class GlobalOptions
         string? text = given ?? (name is null ? io.Environment("KVCTL_ENDPOINTS") : null);
         if (!string.IsNullOrWhiteSpace(text))
         {
-            return new Target(ParseEndpoints(given is null ? "KVCTL_ENDPOINTS" : "--endpoints", text), IsExplicit: true, ClusterId(parsed, io));
+            return new TargetCluster(ParseEndpoints(given is null ? "KVCTL_ENDPOINTS" : "--endpoints", text), IsExplicit: true, ClusterId(parsed, io));
         }
 
         var file = ContextFile.Read(io);
         return (name ?? file.Current) is { } used && file.Get(used) is var context
-            ? new Target(ParseEndpoints($"context {used}", context.Endpoints), IsExplicit: true, ClusterId(parsed, io) ?? context.ClusterId, context)
-            : new Target(ParseEndpoints("", DefaultEndpoints), IsExplicit: false, ClusterId(parsed, io));
+            ? new TargetCluster(ParseEndpoints($"context {used}", context.Endpoints), IsExplicit: true, ClusterId(parsed, io) ?? context.ClusterId, context)
+            : new TargetCluster(ParseEndpoints("", DefaultEndpoints), IsExplicit: false, ClusterId(parsed, io));
     }
 
     private static Option<string?> File(string name, string description) => new(name) { Description = description, HelpName = "FILE", Recursive = true };
@@ -172,4 +172,4 @@ internal sealed class GlobalOptions
 /// <param name="IsExplicit">False for the default endpoints. Some of the defaults usually have no node.</param>
 /// <param name="ClusterId">The expected cluster id; null to accept the cluster at the endpoints.</param>
 /// <param name="Context">The saved context that supplied the endpoints, or null.</param>
-internal sealed record Target(IReadOnlyList<Uri> Endpoints, bool IsExplicit, string? ClusterId, SavedContext? Context = null);
+internal sealed record TargetCluster(IReadOnlyList<Uri> Endpoints, bool IsExplicit, string? ClusterId, SavedContext? Context = null);

@@ -37,7 +37,7 @@ internal static class RequestErrors
         }
         else
         {
-            io.Say($"kvctl: {command}: {OutcomeOf(command, failure)}{Escape.Line(ReasonOf(failure))}{Advice(failure)}");
+            io.Say($"kvctl: {command}: {OutcomeOf(command, failure)}{Escaper.Line(ReasonOf(failure))}{Advice(failure)}");
         }
 
         return CodeOf(failure);

@@ -25,7 +25,7 @@ internal sealed class Session : IDisposable
         IsJson = options.IsJson(parsed);
         Consistency = options.Consistency(parsed);
         Timeout = options.Timeout(parsed);
-        Target target = options.Target(parsed, io);
+        TargetCluster target = options.Target(parsed, io);
         _tls = new Lazy<SslClientAuthenticationOptions?>(() => options.Tls(parsed, io, target.Context?.CaFile));
         CaFile = options.CaFile(parsed, io);
         ClusterId = target.ClusterId;
@@ -105,7 +105,7 @@ internal sealed class Session : IDisposable
         : Encoding.UTF8.GetBytes(text);
 
     /// <summary>Writes text or JSON to standard output. Escapes control characters in text.</summary>
-    public void Print(string text) => Io.Output.Write(Encoding.UTF8.GetBytes(IsJson ? text : Escape.Terminal(text)));
+    public void Print(string text) => Io.Output.Write(Encoding.UTF8.GetBytes(IsJson ? text : Escaper.Terminal(text)));
 
     /// <summary>Writes one line to standard error, with control characters escaped.</summary>
     public void Note(string line) => Io.Note(line);

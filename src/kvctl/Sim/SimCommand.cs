@@ -48,7 +48,7 @@ internal static class SimCommand
 
     private static int Run(SimRequest request, TextWriter output, TextWriter progress, CancellationToken cancellationToken) => request.IsStory
         ? TracePrinter.Print(request.First, output)
-        : SeedBatch.Run(request.First, request.Count, output, progress, "kvctl sim --seed", cancellationToken);
+        : SeedBatchRunner.Run(request.First, request.Count, output, progress, "kvctl sim --seed", cancellationToken);
 
     private static SimRequest Check(ulong? seed, ulong? seeds, ulong? first) => (seed, seeds, first) switch
     {

@@ -40,7 +40,7 @@ internal static class SnapshotCommand
             HelpName = "HOST:PORT",
             DefaultValueFactory = _ => DefaultPeer
         };
-        var bump = new Option<long?>("--bump-revision") { Description = Node.Recovery.NewCluster.BumpHelp, HelpName = "N" };
+        var bump = new Option<long?>("--bump-revision") { Description = Node.Recovery.RestoredCluster.BumpHelp, HelpName = "N" };
         Array.ForEach<Option>([data, name, peer, bump], command.Add);
         return parsed => new RestoreTarget(parsed.GetValue(data)!, parsed.GetValue(name)!, parsed.GetValue(peer)!, parsed.GetValue(bump));
     }
@@ -50,7 +50,7 @@ internal static class SnapshotCommand
         Argument<string> file = File("The file to write. An older one is replaced only after the new one is complete and verified.");
         var command = new Command("save", "Saves the whole store, as of one revision. --timeout limits how long a node may be silent.") { file };
         command.SetAction(isWrite: false, (session, cancellationToken) =>
-            SnapshotSave.RunAsync(session, session.Parsed.GetValue(file)!, cancellationToken));
+            SnapshotSaveCommand.RunAsync(session, session.Parsed.GetValue(file)!, cancellationToken));
         return command;
     }
 

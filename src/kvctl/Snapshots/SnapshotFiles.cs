@@ -49,8 +49,8 @@ internal static class SnapshotFiles
     {
         KvView restored = store.Current;
         long nowMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
-        NewCluster plan = NewCluster.Create(target.Name, target.Peer, (last.Index, lastRevision), nowMs, target.Bump)
-            ?? throw new UsageException($"{HistoryFork.TooHigh} Give a smaller --bump-revision");
+        RestoredCluster plan = RestoredCluster.Create(target.Name, target.Peer, (last.Index, lastRevision), nowMs, target.Bump)
+            ?? throw new UsageException($"{RevisionBump.TooHigh} Give a smaller --bump-revision");
         try
         {
             plan.Write(LocalDisk.Open(), target.Data, store, last.Term);
@@ -172,15 +172,16 @@ internal static class SnapshotFiles
         return text.Append("every checksum matches\n").ToString();
     }
 
-    private static string Restored(NewCluster plan, RestoreTarget target, ClusterId from, KvView restored) => string.Create(CultureInfo.InvariantCulture, $"""
-        restored revision {restored.Revision} of cluster {from}: {Words.Count(restored.KeyCount, "key")}
+    private static string Restored(RestoredCluster plan, RestoreTarget target, ClusterId from, KvView restored) =>
+        string.Create(CultureInfo.InvariantCulture, $"""
+        restored revision {restored.Revision} of cluster {from}: {TextFormat.Count(restored.KeyCount, "key")}
         new cluster {plan.Cluster}, its only member {plan.Name}; its revision continues from {plan.Revision}
         all earlier revisions are compacted
         start it:  {plan.StartCommand(target.Data)}
 
         """);
 
-    private static void WriteRestored(Utf8JsonWriter json, NewCluster plan, RestoreTarget target, ClusterId from, KvView restored)
+    private static void WriteRestored(Utf8JsonWriter json, RestoredCluster plan, RestoreTarget target, ClusterId from, KvView restored)
     {
         json.WriteString("clusterId", plan.Cluster.ToString());
         json.WriteString("name", plan.Name);

@@ -30,10 +30,10 @@ internal sealed record CommandIo
     public Func<string, string?> Environment { get; init; } = _ => null;
 
     /// <summary>Writes one line to standard error, with control characters escaped.</summary>
-    public void Note(string line) => Say("kvctl: " + Escape.Terminal(line));
+    public void Note(string line) => Say("kvctl: " + Escaper.Terminal(line));
 
     /// <summary>Writes a message to standard error without escaping. On a terminal, the message is word-wrapped.</summary>
-    public void Say(string text) => Error.WriteLine(ErrorWidth() is { } width ? Words.Wrap(text, width) : text);
+    public void Say(string text) => Error.WriteLine(ErrorWidth() is { } width ? TextFormat.Wrap(text, width) : text);
 
     public static CommandIo OfProcess() => new()
     {

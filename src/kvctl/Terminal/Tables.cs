@@ -13,7 +13,7 @@ internal static class Tables
     /// <param name="optional">The headings of the columns to omit on a narrow terminal, least useful first.</param>
     public static void Print(CommandIo io, IReadOnlyList<string> headings, IEnumerable<string[]> rows, params ReadOnlySpan<string> optional)
     {
-        string[][] cells = [[.. headings], .. rows.Select(row => row.Select(cell => Escape.Line(cell)).ToArray())];
+        string[][] cells = [[.. headings], .. rows.Select(row => row.Select(cell => Escaper.Line(cell)).ToArray())];
         IEnumerable<string> lines = io.IsOutputTerminal ? Fit(cells, optional, io.TerminalWidth()) : Align(cells);
         io.Output.Write(Encoding.UTF8.GetBytes(string.Concat(lines.Select(line => line.TrimEnd() + "\n"))));
     }

@@ -25,7 +25,7 @@ internal static class RecoverCommand
     {
         var data = new Option<string>("--data") { Description = "The data directory of a surviving member. Required.", HelpName = "DIR" };
         var dryRun = new Option<bool>("--dry-run") { Description = "Show what the directory holds and what would be done, but change nothing." };
-        var bump = new Option<long?>("--bump-revision") { Description = NewCluster.BumpHelp, HelpName = "N" };
+        var bump = new Option<long?>("--bump-revision") { Description = RestoredCluster.BumpHelp, HelpName = "N" };
         var before = new Option<long?>("--before-entry")
         {
             Description = "Give up the log entry with this index and all later ones, and list them. For an entry that stops every node.",
@@ -100,8 +100,8 @@ internal static class RecoverCommand
         // Each discarded log entry may have created a revision.
         KvView view = state.Store.Current;
         (long, long) last = (state.Last.Index, view.Revision + state.Last.Index - view.AppliedIndex);
-        NewCluster plan = NewCluster.Create(state.Identity.Name, peer, last, TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds(), bump)
-            ?? throw new SettingsException($"{Name}: {HistoryFork.TooHigh} Give a smaller --bump-revision.");
+        RestoredCluster plan = RestoredCluster.Create(state.Identity.Name, peer, last, TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds(), bump)
+            ?? throw new SettingsException($"{Name}: {RevisionBump.TooHigh} Give a smaller --bump-revision.");
         RecoveryReport.Write(output, path, state, plan);
         if (isDryRun)
         {

@@ -7,7 +7,7 @@ namespace RaftStore.Daemon.Recovery;
 internal static class RecoveryReport
 {
     /// <summary>Writes the report.</summary>
-    public static void Write(TextWriter output, string path, QuorumLossRecovery state, NewCluster plan)
+    public static void Write(TextWriter output, string path, QuorumLossRecovery state, RestoredCluster plan)
     {
         KvView view = state.Store.Current;
         output.WriteLine($"data directory   {path}");

@@ -16,7 +16,7 @@ public sealed class FinalReadsTests
         using NodeConnection one = new(new CheckNode("n1", silent.Endpoint), clock, options.RequestTimeout);
         NodeConnection[] nodes = [one];
         var finalReads = new FinalReads(error, nodes);
-        var reader = new CheckWorker(options, new CheckLoad(options, nodes, clock), 1);
+        var reader = new CheckWorker(options, new CheckContext(options, nodes, clock), 1);
 
         // A request may take ten minutes, and nobody waits for its end.
         StateComparison states = await finalReads.RunAsync(reader, options.Keys, TimeSpan.FromSeconds(3), CancellationToken.None)
@@ -39,7 +39,7 @@ public sealed class FinalReadsTests
         using NodeConnection two = new(new CheckNode("n2", well.Endpoint), clock, options.RequestTimeout);
         NodeConnection[] nodes = [one, two];
         var finalReads = new FinalReads(error, nodes);
-        var reader = new CheckWorker(options, new CheckLoad(options, nodes, clock), 1);
+        var reader = new CheckWorker(options, new CheckContext(options, nodes, clock), 1);
 
         StateComparison states = await finalReads.RunAsync(reader, options.Keys, TimeSpan.FromSeconds(9), CancellationToken.None);
 

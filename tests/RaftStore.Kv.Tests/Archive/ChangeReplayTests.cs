@@ -69,11 +69,11 @@ public sealed class ChangeReplayTests
     [Fact]
     public void Replay_LeasesAndLocks_KeepsOnlyLeasesWithKeysAndRestartsThem()
     {
-        Array.ForEach([Grant(1, 5000), Grant(2, 5000), Put("old", PutLease.Of(1))], command => Apply(command));
+        Array.ForEach([Grant(1, 5000), Grant(2, 5000), Put("old", LeaseBinding.Of(1))], command => Apply(command));
         Apply(new AcquireLockCommand("lock", "owner", TtlMs: 9000, Ticket: 0, Waits: false).Encode().ToArray(), elapsedMs: 4000);
         (byte[] backup, long revision) = (SnapshotBytes.Write(_store.Current), _store.Current.Revision);
         Assert.NotNull(_store.Current.Table<LocksView>().Holder("lock"));
-        Array.ForEach([Grant(3, 7000), Put("new", PutLease.Of(3)), Grant(4, 8000), Put("revoked", PutLease.Of(4))], command => Apply(command));
+        Array.ForEach([Grant(3, 7000), Put("new", LeaseBinding.Of(3)), Grant(4, 8000), Put("revoked", LeaseBinding.Of(4))], command => Apply(command));
         Apply(new RevokeLeaseCommand(4).Encode().ToArray());
 
         KvView restored = Restore(backup, [Archive(revision)], _store.Current.Revision - 1);
@@ -120,7 +120,7 @@ public sealed class ChangeReplayTests
     public void Write_OneChange_GivesTheGoldenBytes()
     {
         Apply(Grant(7, 5000));
-        Apply(Put("k", PutLease.Of(7)), elapsedMs: 3);
+        Apply(Put("k", LeaseBinding.Of(7)), elapsedMs: 3);
 
         string hex = Convert.ToHexString(Archive(1));
 
@@ -226,7 +226,7 @@ public sealed class ChangeReplayTests
         return new ChangeReader(() => blocks.TryDequeue(out byte[]? block) ? block : default);
     }
 
-    private static byte[] Put(string key, PutLease lease = default) => new PutCommand(Bytes.Of(key), "v"u8, lease: lease).Encode().ToArray();
+    private static byte[] Put(string key, LeaseBinding lease = default) => new PutCommand(Bytes.Of(key), "v"u8, lease: lease).Encode().ToArray();
 
     private static byte[] Grant(long id, long ttlMs) => new GrantLeaseCommand(id, ttlMs).Encode().ToArray();
 
@@ -240,7 +240,7 @@ public sealed class ChangeReplayTests
 
     private byte[] Sample()
     {
-        Array.ForEach([Grant(7, 5000), Put("a", PutLease.Of(7)), Put("b"), Put("b"), DeleteRangeCommand.Encode(Bytes.Range("a", "z"))], one => Apply(one));
+        Array.ForEach([Grant(7, 5000), Put("a", LeaseBinding.Of(7)), Put("b"), Put("b"), DeleteRangeCommand.Encode(Bytes.Range("a", "z"))], one => Apply(one));
         return Archive(1);
     }
 }

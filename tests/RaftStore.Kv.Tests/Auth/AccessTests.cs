@@ -113,12 +113,12 @@ public sealed class AccessTests
     public void Lease_WithKeysOfOthers_CanNeitherBeEndedNorUsed()
     {
         long lease = As(Root, new GrantLeaseCommand(0, 60_000).Encode()).Lease!.Value.Id;
-        As(Root, PutCommand.Encode("b/2"u8, [], lease: PutLease.Of(lease)));
+        As(Root, PutCommand.Encode("b/2"u8, [], lease: LeaseBinding.Of(lease)));
 
         Assert.Equal(KvStatus.Forbidden, As(Both, new RevokeLeaseCommand(lease).Encode()).Status);
-        Assert.Equal(KvStatus.Forbidden, As(Both, PutCommand.Encode("a/2"u8, [], lease: PutLease.Of(lease))).Status);
+        Assert.Equal(KvStatus.Forbidden, As(Both, PutCommand.Encode("a/2"u8, [], lease: LeaseBinding.Of(lease))).Status);
         As(Root, DeleteCommand.Encode("b/2"u8));
-        Assert.Equal(KvStatus.Done, As(Both, PutCommand.Encode("a/2"u8, [], lease: PutLease.Of(lease))).Status);
+        Assert.Equal(KvStatus.Done, As(Both, PutCommand.Encode("a/2"u8, [], lease: LeaseBinding.Of(lease))).Status);
         Assert.Equal(1, As(Both, new RevokeLeaseCommand(lease).Encode()).Deleted);
     }
 

@@ -30,8 +30,8 @@ public sealed class KvCommandTests
         CompactCommand.Encode(0x0102030405060708),
         CompactCommand.Encode(0),
         SettingsCommand.Encode([Change("historyAge", 60_000), Change("quotaBytes", 1L << 30)]),
-        PutCommand.Encode("key"u8, "value"u8, lease: PutLease.Of(0x0102030405060708)),
-        PutCommand.Encode("k"u8, [], wantsPrevious: true, lease: PutLease.WithTtl(1000)),
+        PutCommand.Encode("key"u8, "value"u8, lease: LeaseBinding.Of(0x0102030405060708)),
+        PutCommand.Encode("k"u8, [], wantsPrevious: true, lease: LeaseBinding.WithTtl(1000)),
         .. Leases,
         (new AuthChange(3, IsEnabled: true)
         {

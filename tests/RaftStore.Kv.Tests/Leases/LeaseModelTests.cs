@@ -64,7 +64,7 @@ public sealed class LeaseModelTests
                 End(lease);
                 break;
             case 3:
-                Apply(PutCommand.Encode(Bytes.Of(key), [], lease: PutLease.Of(id)));
+                Apply(PutCommand.Encode(Bytes.Of(key), [], lease: LeaseBinding.Of(id)));
                 if (lease is not null)
                 {
                     _keys[key] = lease;

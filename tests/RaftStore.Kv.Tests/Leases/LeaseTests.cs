@@ -34,7 +34,7 @@ public sealed class LeaseTests
     [Fact]
     public void Put_UnknownLease_IsRefused()
     {
-        Assert.Equal(KvStatus.LeaseNotFound, Put("a", PutLease.Of(7)).Status);
+        Assert.Equal(KvStatus.LeaseNotFound, Put("a", LeaseBinding.Of(7)).Status);
         Assert.Equal(0, Current().KeyCount);
     }
 
@@ -42,8 +42,8 @@ public sealed class LeaseTests
     public void Revoke_DeletesItsKeysInOneRevisionInOrder()
     {
         Grant(7, 1000);
-        Put("b", PutLease.Of(7));
-        Put("a", PutLease.Of(7));
+        Put("b", LeaseBinding.Of(7));
+        Put("a", LeaseBinding.Of(7));
         Put("other");
         long before = Current().Revision;
 
@@ -67,7 +67,7 @@ public sealed class LeaseTests
     public void Put_AgainWithoutLease_DetachesTheKey()
     {
         Grant(7, 1000);
-        Put("a", PutLease.Of(7));
+        Put("a", LeaseBinding.Of(7));
         Put("a");
 
         Assert.Empty(View().Find(7)!.Keys);
@@ -79,7 +79,7 @@ public sealed class LeaseTests
     public void Expire_FirstOfATerm_GivesEveryLeaseItsFullTime()
     {
         Grant(7, 1000);
-        Put("a", PutLease.Of(7));
+        Put("a", LeaseBinding.Of(7));
         Expire(term: 2, timeMs: 5000);
         Expire(term: 2, timeMs: 5999);
         Assert.Equal((6000, 1), (View().EndOf(View().Find(7)!), Current().KeyCount));
@@ -110,15 +110,15 @@ public sealed class LeaseTests
     [Fact]
     public void Put_WithTtl_GetsALeaseThatGoesWithTheKey()
     {
-        Put("a", PutLease.WithTtl(1000));
-        Put("b", PutLease.WithTtl(1000));
+        Put("a", LeaseBinding.WithTtl(1000));
+        Put("b", LeaseBinding.WithTtl(1000));
         long leaseOfB = Item("b").Lease;
         Assert.Equal(2, View().All.Count());
 
         Put("a");
         Assert.Equal([leaseOfB], View().All.Select(lease => lease.Id));
-        Assert.Equal(KvStatus.LeaseNotFound, Put("c", PutLease.Of(leaseOfB)).Status);
-        Assert.Equal(KvStatus.Done, Put("b", PutLease.Of(leaseOfB)).Status);
+        Assert.Equal(KvStatus.LeaseNotFound, Put("c", LeaseBinding.Of(leaseOfB)).Status);
+        Assert.Equal(KvStatus.Done, Put("b", LeaseBinding.Of(leaseOfB)).Status);
 
         Expire(term: 1, timeMs: 0);
         Expire(term: 1, timeMs: 1000);
@@ -131,14 +131,14 @@ public sealed class LeaseTests
         Grant(7, 1000);
         for (int i = 0; i < KvLease.MaxKeys; i++)
         {
-            Apply(PutCommand.Encode(Bytes.Numbered("k", i), [], lease: PutLease.Of(7)));
+            Apply(PutCommand.Encode(Bytes.Numbered("k", i), [], lease: LeaseBinding.Of(7)));
         }
 
-        Assert.Equal(KvStatus.LeaseFull, Put("one more", PutLease.Of(7)).Status);
-        Assert.Equal(KvStatus.Done, Apply(PutCommand.Encode(Bytes.Numbered("k", 5), "again"u8, lease: PutLease.Of(7))).Status);
+        Assert.Equal(KvStatus.LeaseFull, Put("one more", LeaseBinding.Of(7)).Status);
+        Assert.Equal(KvStatus.Done, Apply(PutCommand.Encode(Bytes.Numbered("k", 5), "again"u8, lease: LeaseBinding.Of(7))).Status);
         KvOperations puts = new();
         puts.Put(new PutCommand("x"u8, "1"u8));
-        puts.Put(new PutCommand("y"u8, "1"u8, lease: PutLease.Of(7)));
+        puts.Put(new PutCommand("y"u8, "1"u8, lease: LeaseBinding.Of(7)));
         Assert.Equal(KvStatus.LeaseFull, Apply(new KvTransaction([], puts, new KvOperations()).Encode().Span).Status);
         Assert.Equal(KvLease.MaxKeys, Current().KeyCount);
         Assert.Equal(KvLease.MaxKeys, Apply(new RevokeLeaseCommand(7).Encode().Span).Deleted);
@@ -148,8 +148,8 @@ public sealed class LeaseTests
     public void Transaction_OneLeaseMissing_AppliesNothing()
     {
         KvOperations puts = new();
-        puts.Put(new PutCommand("x"u8, "1"u8, lease: PutLease.WithTtl(1000)));
-        puts.Put(new PutCommand("y"u8, "1"u8, lease: PutLease.Of(7)));
+        puts.Put(new PutCommand("x"u8, "1"u8, lease: LeaseBinding.WithTtl(1000)));
+        puts.Put(new PutCommand("y"u8, "1"u8, lease: LeaseBinding.Of(7)));
 
         Assert.Equal(KvStatus.LeaseNotFound, Apply(new KvTransaction([], puts, new KvOperations()).Encode().Span).Status);
         Assert.Equal((0, 0), (Current().KeyCount, View().All.Count()));
@@ -161,7 +161,7 @@ public sealed class LeaseTests
         for (int i = 1; i <= 3000; i++)
         {
             Grant(i, 1000);
-            Apply(PutCommand.Encode(Bytes.Numbered("k", i), [], lease: PutLease.Of(i)));
+            Apply(PutCommand.Encode(Bytes.Numbered("k", i), [], lease: LeaseBinding.Of(i)));
         }
 
         Expire(term: 1, timeMs: 0);
@@ -187,7 +187,7 @@ public sealed class LeaseTests
         }
 
         Expire(term: 2, timeMs: 9000);
-        Apply(PutCommand.Encode("k"u8, "1"u8, lease: PutLease.WithTtl(1000)), timeMs: 9001);
+        Apply(PutCommand.Encode("k"u8, "1"u8, lease: LeaseBinding.WithTtl(1000)), timeMs: 9001);
         KvStore follower = SnapshotBytes.Load(SnapshotBytes.Write(Current()));
 
         Expire(term: 2, timeMs: 10_001);
@@ -212,26 +212,26 @@ public sealed class LeaseTests
     {
         Apply(SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("clientLeasesMax")!, 3)]));
         Grant(7, 1000);
-        Put("a", PutLease.WithTtl(1000));
-        Assert.Equal(KvStatus.Done, Put("a", PutLease.WithTtl(2000)).Status);
+        Put("a", LeaseBinding.WithTtl(1000));
+        Assert.Equal(KvStatus.Done, Put("a", LeaseBinding.WithTtl(2000)).Status);
 
         KvOperations two = new();
-        two.Put(new PutCommand("x"u8, "1"u8, lease: PutLease.WithTtl(1000)));
-        two.Put(new PutCommand("y"u8, "1"u8, lease: PutLease.WithTtl(1000)));
+        two.Put(new PutCommand("x"u8, "1"u8, lease: LeaseBinding.WithTtl(1000)));
+        two.Put(new PutCommand("y"u8, "1"u8, lease: LeaseBinding.WithTtl(1000)));
         Assert.Equal(KvStatus.TooManyLeases, Apply(new KvTransaction([], two, new KvOperations()).Encode().Span).Status);
 
         AcquireLockCommand claim = new("lock", "me", TtlMs: 1000, Ticket: 1, Waits: false);
         Assert.Equal(KvStatus.Done, Apply(claim.Encode().Span).Status);
         Assert.Equal(KvStatus.TooManyLeases, Apply((claim with { Name = "other" }).Encode().Span).Status);
         Assert.Equal(KvStatus.TooManyLeases, Grant(0, 1000).Status);
-        Assert.Equal(KvStatus.TooManyLeases, Put("b", PutLease.WithTtl(1000)).Status);
-        Assert.Equal(KvStatus.Done, Put("a", PutLease.WithTtl(1000)).Status);
+        Assert.Equal(KvStatus.TooManyLeases, Put("b", LeaseBinding.WithTtl(1000)).Status);
+        Assert.Equal(KvStatus.Done, Put("a", LeaseBinding.WithTtl(1000)).Status);
         Assert.Equal(KvStatus.Done, Apply(AuthorizedCommand.Encode(5, new GrantLeaseCommand(0, 1000).Encode().Span).Span).Status);
 
         // Another account's key with a ttl is one more lease for whoever puts it.
-        Assert.Equal(KvStatus.Done, Apply(AuthorizedCommand.Encode(5, PutCommand.Encode("a"u8, "1"u8, lease: PutLease.WithTtl(1000))).Span).Status);
+        Assert.Equal(KvStatus.Done, Apply(AuthorizedCommand.Encode(5, PutCommand.Encode("a"u8, "1"u8, lease: LeaseBinding.WithTtl(1000))).Span).Status);
         Assert.Equal(KvStatus.Done, Grant(0, 1000).Status);
-        Assert.Equal(KvStatus.TooManyLeases, Put("a", PutLease.WithTtl(1000)).Status);
+        Assert.Equal(KvStatus.TooManyLeases, Put("a", LeaseBinding.WithTtl(1000)).Status);
 
         Apply(new RevokeLeaseCommand(7).Encode().Span);
         Assert.Equal(KvStatus.Done, Grant(0, 1000).Status);
@@ -250,7 +250,7 @@ public sealed class LeaseTests
 
     private void Expire(long term, long timeMs) => Apply(new ExpireLeasesCommand(term).Encode().Span, timeMs);
 
-    private KvResult Put(string key, PutLease lease = default) => Apply(PutCommand.Encode(Bytes.Of(key), "1"u8, lease: lease));
+    private KvResult Put(string key, LeaseBinding lease = default) => Apply(PutCommand.Encode(Bytes.Of(key), "1"u8, lease: lease));
 
     private KvView Current() => _store.Current;
 

@@ -166,7 +166,7 @@ public sealed class LockTests
     {
         KvResult first = Acquire("a");
         Acquire("b", ttlMs: 60_000);
-        Apply(PutCommand.Encode("k"u8, "1"u8, lease: PutLease.Of(first.Lease!.Value.Id)));
+        Apply(PutCommand.Encode("k"u8, "1"u8, lease: LeaseBinding.Of(first.Lease!.Value.Id)));
         Apply(new ExpireLeasesCommand(1).Encode().Span);
         _timeMs += 10_000;
 

@@ -114,12 +114,12 @@ public sealed class MixedCommandsTests
         ? new PutCommand(Key(), default, default, Coin(), AnyLease()) { KeepsValue = true }
         : new PutCommand(Key(), "v"u8, default, Coin(), AnyLease());
 
-    private PutLease AnyLease() => _random.Next(4) switch
+    private LeaseBinding AnyLease() => _random.Next(4) switch
     {
-        0 => PutLease.None,
-        1 => PutLease.WithTtl(_random.Next(1000, 5000)),
-        2 => PutLease.Kept,
-        _ => PutLease.Of(Lease()),
+        0 => LeaseBinding.None,
+        1 => LeaseBinding.WithTtl(_random.Next(1000, 5000)),
+        2 => LeaseBinding.Kept,
+        _ => LeaseBinding.Of(Lease()),
     };
 
     private byte[] Request()

@@ -97,7 +97,7 @@ public sealed class SessionTests
     [Fact]
     public void Session_NeverOpenedOrOfOneKey_IsRefused()
     {
-        Apply(PutCommand.Encode("t"u8, "1"u8, lease: PutLease.WithTtl(5000)));
+        Apply(PutCommand.Encode("t"u8, "1"u8, lease: LeaseBinding.WithTtl(5000)));
         long ofOneKey = _store.Current.Table<LeasesView>().All.Single().Id;
 
         Assert.Equal(KvStatus.SessionExpired, Put(77, 1).Status);

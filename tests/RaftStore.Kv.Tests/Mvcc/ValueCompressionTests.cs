@@ -81,6 +81,6 @@ public sealed class ValueCompressionTests
     {
         byte[] stored = [(byte)'k', .. ValueCompression.Compress(value, new byte[value.Length])];
         Assert.True(stored.Length > 1);
-        return new KvItemSpan(stored, 1, new VersionStamp(2, 2, 1, 0, 0), isCompressed: true);
+        return new KvItemSpan(stored, 1, new VersionMetadata(2, 2, 1, 0, 0), isCompressed: true);
     }
 }

@@ -131,8 +131,8 @@ public sealed class VersionStoreTests : IDisposable
 
     private void Write(string key, string? value)
     {
-        VersionedKey was = _store.Find(Encode(key));
-        VersionStamp stamp = new(value is null ? 0 : was.Live?.CreateRevision ?? _revision, _revision, value is null ? 0 : (was.Live?.Version ?? 0) + 1,
+        KeyLookupResult was = _store.Find(Encode(key));
+        VersionMetadata stamp = new(value is null ? 0 : was.Live?.CreateRevision ?? _revision, _revision, value is null ? 0 : (was.Live?.Version ?? 0) + 1,
             Lease: _ordinal % 3 == 0 ? long.MinValue + _revision : 0, ClusterTimeMs: _revision * 1000, _ordinal++);
         _store.Append(was, Encode(key), Encode(value ?? ""), stamp);
         _changes.Add(new Change(key, value, stamp));
@@ -205,5 +205,5 @@ public sealed class VersionStoreTests : IDisposable
     }
 
     /// <param name="Value">Null for a deletion.</param>
-    private sealed record Change(string Key, string? Value, VersionStamp Stamp);
+    private sealed record Change(string Key, string? Value, VersionMetadata Stamp);
 }

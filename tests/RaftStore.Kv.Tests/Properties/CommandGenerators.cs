@@ -35,8 +35,9 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
         (1, Gen.OneOf(KvConditionKind.Exists, KvConditionKind.NotExists).Select(kind => new KvCondition(kind, 0))),
         (1, Positive.Select(revision => new KvCondition(KvConditionKind.ModRevisionIs, revision))));
 
-    private static readonly Gen<PutLease> Lease = Gen.Frequency(
-        (5, Gen.Const(PutLease.None)), (1, Gen.Const(PutLease.Kept)), (1, Ttl.Select(PutLease.WithTtl)), (5, LeaseId.Where(id => id != 0).Select(PutLease.Of)));
+    private static readonly Gen<LeaseBinding> Lease = Gen.Frequency(
+        (5, Gen.Const(LeaseBinding.None)), (1, Gen.Const(LeaseBinding.Kept)), (1, Ttl.Select(LeaseBinding.WithTtl)),
+        (5, LeaseId.Where(id => id != 0).Select(LeaseBinding.Of)));
 
     /// <summary>Short values, under the first, the last and the longest key among others.</summary>
     internal static CommandGenerators Small { get; } = new(
@@ -104,8 +105,8 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
             KeysOnly = form == 8,
             CountOnly = form == 9,
             Revision = Math.Max(0, revisions[0]),
-            Created = new RevisionLimits(revisions[1], revisions[2]),
-            Modified = new RevisionLimits(revisions[3], revisions[4]),
+            Created = new RevisionBounds(revisions[1], revisions[2]),
+            Modified = new RevisionBounds(revisions[3], revisions[4]),
         }));
 
     private Gen<KvCompare> Compare => Gen.Select(Range, Gen.Bool, Gen.Enum<KvCompareTarget>(), Gen.Enum<KvCompareOperator>(), Number, value,

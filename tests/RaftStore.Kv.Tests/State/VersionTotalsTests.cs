@@ -5,7 +5,7 @@ namespace RaftStore.Kv.Tests.State;
 
 public sealed class VersionTotalsTests
 {
-    private static readonly VersionStamp Stamp = new(2, 5, 3, 0, 77);
+    private static readonly VersionMetadata Stamp = new(2, 5, 3, 0, 77);
 
     [Fact]
     public void HashSum_FixedVersion_NeverChanges() => Assert.Equal("2fef9523f06f7706e33a579ea924c482", Hash("keyvalue", 3, Stamp).ToString("x32"));
@@ -13,7 +13,7 @@ public sealed class VersionTotalsTests
     [Fact]
     public void HashSum_AnyFieldChanged_Differs()
     {
-        VersionStamp[] stamps =
+        VersionMetadata[] stamps =
         [
             Stamp, Stamp with { CreateRevision = 1 }, Stamp with { ModRevision = 6 }, Stamp with { Version = 4 }, Stamp with { Lease = 1 },
             Stamp with { ClusterTimeMs = 78 }, Stamp with { Ordinal = 1 },
@@ -26,9 +26,9 @@ public sealed class VersionTotalsTests
     [Fact]
     public void Totals_KeyPutTwiceDeletedAndDropped_AreEmptyAgain()
     {
-        KvItemSpan first = new("a1"u8, 1, new VersionStamp(1, 1, 1, 0, 0));
-        KvItemSpan second = new("a22"u8, 1, new VersionStamp(1, 2, 2, 0, 0));
-        KvItemSpan tombstone = new("a"u8, 1, new VersionStamp(0, 3, 0, 0, 0));
+        KvItemSpan first = new("a1"u8, 1, new VersionMetadata(1, 1, 1, 0, 0));
+        KvItemSpan second = new("a22"u8, 1, new VersionMetadata(1, 2, 2, 0, 0));
+        KvItemSpan tombstone = new("a"u8, 1, new VersionMetadata(0, 3, 0, 0, 0));
         VersionTotals totals = default;
         totals.Add(first, replacedBytes: 0);
         totals.Add(second, replacedBytes: 2);
@@ -41,7 +41,7 @@ public sealed class VersionTotalsTests
         Assert.Equal(default, totals);
     }
 
-    private static UInt128 Hash(string keyAndValue, int keyBytes, VersionStamp stamp)
+    private static UInt128 Hash(string keyAndValue, int keyBytes, VersionMetadata stamp)
     {
         VersionTotals totals = default;
         totals.Add(new KvItemSpan(System.Text.Encoding.ASCII.GetBytes(keyAndValue), keyBytes, stamp), replacedBytes: 0);

@@ -105,12 +105,12 @@ public sealed class TransactionTests
     public void Put_ThatKeepsValueOrLease_ChangesOnlyTheRest(bool inTransaction)
     {
         _store.Apply(++_index, 0, new GrantLeaseCommand(7, 5000).Encode().Span);
-        _store.Apply(++_index, 0, PutCommand.Encode("a"u8, "1"u8, lease: PutLease.Of(7)));
+        _store.Apply(++_index, 0, PutCommand.Encode("a"u8, "1"u8, lease: LeaseBinding.Of(7)));
 
-        Assert.Equal(("2", 7L), PutAndRead(new PutCommand("a"u8, "2"u8, lease: PutLease.Kept)));
+        Assert.Equal(("2", 7L), PutAndRead(new PutCommand("a"u8, "2"u8, lease: LeaseBinding.Kept)));
         Assert.Equal(("2", 0L), PutAndRead(new PutCommand("a"u8, default) { KeepsValue = true }));
         Assert.Equal(KvStatus.KeyNotFound, Status(new PutCommand("b"u8, default) { KeepsValue = true }));
-        Assert.Equal(KvStatus.KeyNotFound, Status(new PutCommand("b"u8, "1"u8, lease: PutLease.Kept)));
+        Assert.Equal(KvStatus.KeyNotFound, Status(new PutCommand("b"u8, "1"u8, lease: LeaseBinding.Kept)));
 
         KvStatus Status(in PutCommand put)
         {

@@ -50,13 +50,13 @@ internal static class FrameSamples
         yield return new StateHashReport(From, To, Term, new StateHash(3000, "0102030405060708090a0b0c0d0e0f10"), 2, WantsResponse: true);
         yield return new StateRequest(From, To, Term, 3000);
         yield return new AdminRequest(From, To, Term, 43, 5000, false,
-            new ChangeMembership(new AddLearner("n4", "h4:4", "http://c4", true, new NodeId(2), 0x1122334455667788)));
-        yield return new AdminRequest(From, To, Term, 43, 5000, false, new ChangeMembership(new PromoteLearner(new NodeId(4))));
-        yield return new AdminRequest(From, To, Term, 43, 5000, false, new ChangeMembership(new RemoveMember(new NodeId(4), Force: true)));
-        yield return new AdminRequest(From, To, Term, 43, 5000, false, new ChangeMembership(new UpdateMember(new NodeId(4), null, "http://c5", 9)));
-        yield return new AdminRequest(From, To, Term, 43, 5000, false, new TransferLeadership(NodeId.None));
-        yield return new AdminRequest(From, To, Term, 43, 5000, true, new ChangeMembership(new PromoteLearner(new NodeId(4))));
-        yield return new AdminRequest(From, To, Term, 43, 5000, false, new RepairState(new NodeId(4), Trusts: true));
+            new MembershipAction(new LearnerAddition("n4", "h4:4", "http://c4", true, new NodeId(2), 0x1122334455667788)));
+        yield return new AdminRequest(From, To, Term, 43, 5000, false, new MembershipAction(new LearnerPromotion(new NodeId(4))));
+        yield return new AdminRequest(From, To, Term, 43, 5000, false, new MembershipAction(new MemberRemoval(new NodeId(4), Force: true)));
+        yield return new AdminRequest(From, To, Term, 43, 5000, false, new MembershipAction(new MemberUpdate(new NodeId(4), null, "http://c5", 9)));
+        yield return new AdminRequest(From, To, Term, 43, 5000, false, new TransferAction(NodeId.None));
+        yield return new AdminRequest(From, To, Term, 43, 5000, true, new MembershipAction(new LearnerPromotion(new NodeId(4))));
+        yield return new AdminRequest(From, To, Term, 43, 5000, false, new RepairAction(new NodeId(4), Trusts: true));
         yield return new AdminResponse(From, To, Term, 43, new AdminOutcome(AdminResult.NameOrAddressTaken, new NodeId(2)));
         yield return new AdminResponse(From, To, Term, 43,
             new AdminOutcome(AdminResult.Repairing, new NodeId(2), new RepairStatus(RepairStage.Receiving, 7, 100, 4096)));

@@ -25,7 +25,7 @@ public sealed class RepairBesideSnapshotTests
         wrong.UsPerStep = 10_000;
         cluster.Heal();
         cluster.CreepUntil(() => wrong.Status.CommitIndex >= newer.Snapshot.LastIncluded.Index);
-        WholeSnapshot.Receive(cluster, wrong, new ReceiveJob(newer));
+        WholeSnapshot.Receive(cluster, wrong, new StoreChunkJob(newer));
         wrong.Step();
         Assert.Equal(newer.Snapshot.LastIncluded.Index, wrong.Status.SnapshotIndex);
         Assert.InRange(wrong.Status.AppliedIndex, 1, older.Snapshot.LastIncluded.Index - 1);

@@ -25,7 +25,7 @@ internal static class WholeSnapshot
     }
 
     /// <summary>Lets a node's worker receive and check it without telling the event loop yet.</summary>
-    public static void Receive(TestCluster cluster, TestNode node, ReceiveJob order)
+    public static void Receive(TestCluster cluster, TestNode node, StoreChunkJob order)
     {
         node.Replica.SnapshotWorker.Enqueue(order);
         while (node.Replica.SnapshotWorker.RunOnce(cluster.NowMs))

@@ -77,7 +77,7 @@ public sealed class InputQueueTests
     public void TryAdd_TooManyControlRequests_IsRefused()
     {
         int taken = 0;
-        while (_queue.TryAdd(new DescribeClusterInput(new TaskCompletionSource<ClusterView>(TaskCreationOptions.RunContinuationsAsynchronously), 0)))
+        while (_queue.TryAdd(new ClusterStatusInput(new TaskCompletionSource<ClusterView>(TaskCreationOptions.RunContinuationsAsynchronously), 0)))
         {
             taken++;
         }

@@ -15,7 +15,7 @@ public sealed class InputRouterTests
         InputRouter routes = new(_node.Replica.Core);
         List<string> taken = [];
         routes.Add<MemoryReport>(_ => taken.Add("first"));
-        routes.Add<LogFinished>(_ => taken.Add("another type"));
+        routes.Add<LogCompletionInput>(_ => taken.Add("another type"));
         routes.Add<MemoryReport>(_ => taken.Add("second"));
 
         routes.Dispatch(new MemoryReport(IsLow: true));

@@ -23,7 +23,7 @@ public sealed class LeaderlessTimerTests
         Assert.Equal((WriteCertainty.NotApplied, RefusalReason.NoLeader), (late.Certainty, late.Reason));
         Assert.Equal(RefusalReason.NoLeader, cluster.Await(cut.Replica.ConfirmReadAsync(cluster.NowMs + 60_000)));
         Assert.InRange(cluster.NowMs - begun, 0, 40);
-        ValueTask<AdminOutcome> change = cut.Replica.ChangeMembershipAsync(new RemoveMember(cluster.Followers[0].Id, Force: false), cluster.NowMs + 60_000);
+        ValueTask<AdminOutcome> change = cut.Replica.ChangeMembershipAsync(new MemberRemoval(cluster.Followers[0].Id, Force: false), cluster.NowMs + 60_000);
         Assert.Equal(AdminResult.NoLeader, cluster.Await(change).Result);
         Assert.InRange(cluster.NowMs - begun, 0, 200);
         Assert.Equal(0, cut.Replica.Counters.Waiters);

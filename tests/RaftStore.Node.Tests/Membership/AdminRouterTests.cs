@@ -10,7 +10,7 @@ public sealed class AdminRouterTests
 {
     private const int TimeoutMs = 30_000;
 
-    private static readonly AddLearner Newcomer = new("n9", "127.0.0.1:9", "", AutoPromote: false, NodeId.None, Instance: 0);
+    private static readonly LearnerAddition Newcomer = new("n9", "127.0.0.1:9", "", AutoPromote: false, NodeId.None, Instance: 0);
 
     [Fact]
     public void Change_LeaderDiesBeforeReceivingIt_IsDoneByTheNext()
@@ -97,9 +97,9 @@ public sealed class AdminRouterTests
         MembershipChange change = kind switch
         {
             "add" => Newcomer,
-            "remove" => new RemoveMember(other.Id, Force: false),
+            "remove" => new MemberRemoval(other.Id, Force: false),
             "replace" => Newcomer with { Name = asked.Status.Configuration.Find(other.Id)!.Name, Replaces = other.Id },
-            _ => new UpdateMember(other.Id, "127.0.0.1:9", ClientAddress: null, Instance: null),
+            _ => new MemberUpdate(other.Id, "127.0.0.1:9", ClientAddress: null, Instance: null),
         };
         Configuration before = lost.Status.AppliedConfiguration;
 

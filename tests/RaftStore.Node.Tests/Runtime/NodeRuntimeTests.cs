@@ -56,7 +56,7 @@ public sealed class NodeRuntimeTests
         int onLoop = 0;
         for (int i = 0; i < 200; i++)
         {
-            await replica.WriteAsync(TestCluster.Put("k", $"{i}"), NodeClock.SystemMs + 30_000, ResumeOn.EventLoop);
+            await replica.WriteAsync(TestCluster.Put("k", $"{i}"), NodeClock.SystemMs + 30_000, ContinuationThread.EventLoop);
             onLoop += NodeRuntime.IsEventLoopThread ? 1 : 0;
             await Task.Yield();
         }

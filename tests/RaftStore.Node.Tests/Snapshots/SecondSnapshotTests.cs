@@ -20,7 +20,7 @@ public sealed class SecondSnapshotTests
 
         // The event loop passed it on while the worker was checking the first. It has not heard about the first, and is now delayed.
         behind.IsPaused = true;
-        WholeSnapshot.Receive(cluster, behind, new ReceiveJob(Next(cluster)));
+        WholeSnapshot.Receive(cluster, behind, new StoreChunkJob(Next(cluster)));
         behind.IsPaused = false;
 
         AssertCatchesUp(cluster, behind);
@@ -49,8 +49,8 @@ public sealed class SecondSnapshotTests
         };
 
         // All of it, and the request that its sender asks after a silence.
-        behind.Replica.SnapshotWorker.Enqueue(new ReceiveJob(second));
-        behind.Replica.SnapshotWorker.Enqueue(new ReceiveJob(second with { OffsetBytes = length - 1, Data = second.Data[^1..] }));
+        behind.Replica.SnapshotWorker.Enqueue(new StoreChunkJob(second));
+        behind.Replica.SnapshotWorker.Enqueue(new StoreChunkJob(second with { OffsetBytes = length - 1, Data = second.Data[^1..] }));
         behind.IsPaused = false;
         cluster.CreepUntil(() => responses.Count > 0);
 
@@ -68,7 +68,7 @@ public sealed class SecondSnapshotTests
         cluster.Heal();
         cluster.CreepUntil(() => behind.Status.Loading is not null);
         behind.IsPaused = true;
-        WholeSnapshot.Receive(cluster, behind, new ReceiveJob(Next(cluster)));
+        WholeSnapshot.Receive(cluster, behind, new StoreChunkJob(Next(cluster)));
         behind.IsPaused = false;
 
         AssertCatchesUp(cluster, behind);
@@ -82,7 +82,7 @@ public sealed class SecondSnapshotTests
         AssertCatchesUp(cluster, behind);
 
         // Requested for a repair that has ended since.
-        WholeSnapshot.Receive(cluster, behind, new ReceiveJob(WholeSnapshot.Of(cluster, cluster.Leader), Replaces: true));
+        WholeSnapshot.Receive(cluster, behind, new StoreChunkJob(WholeSnapshot.Of(cluster, cluster.Leader), Replaces: true));
         cluster.Run(100);
         cluster.Isolate(behind);
         NodeSnapshotTests.Fill(cluster, cluster.Leader, 200);

@@ -27,7 +27,7 @@ public sealed class SnapshotSaverTests
         SnapshotMetadata metadata = new(new EntryId(1, 1), 0, cluster.InitialMembers, LengthBytes: 0);
         long nowMs = 1000;
         int waits = 0;
-        SnapshotSaver saver = new(SnapshotStore.Open(new MemoryFileSystem(), "snapshots", TestCluster.ClusterId), new RateLimit(10_000_000))
+        SnapshotSaver saver = new(SnapshotStore.Open(new MemoryFileSystem(), "snapshots", TestCluster.ClusterId), new SnapshotRateLimiter(10_000_000))
         {
             WaitUntil = timeMs =>
             {
@@ -36,7 +36,7 @@ public sealed class SnapshotSaverTests
             },
         };
 
-        Assert.NotNull(saver.Save(new SaveJob(reader, metadata, new SnapshotSpace(0, 0)), nowMs));
+        Assert.NotNull(saver.Save(new SaveSnapshotJob(reader, metadata, new SnapshotSpace(0, 0)), nowMs));
 
         Assert.InRange(nowMs, 1900, 2100);
         Assert.InRange(waits, 10, 50);

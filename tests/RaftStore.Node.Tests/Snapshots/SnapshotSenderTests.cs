@@ -167,7 +167,7 @@ public sealed class SnapshotSenderTests
     [Fact]
     public void RateLimit_OverASecond_AllowsItsRate()
     {
-        RateLimit rate = new(1_000_000);
+        SnapshotRateLimiter rate = new(1_000_000);
         long sent = 0;
         for (long now = 0; now < 1000; now += 10)
         {

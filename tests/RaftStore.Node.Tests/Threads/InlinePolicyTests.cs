@@ -60,11 +60,11 @@ public sealed class InlinePolicyTests
 
     [Fact]
     public void ParseIdleSeconds_KernelLine_AddsIdleAndIowait()
-        => Assert.Equal(1304.54, IdleCores.ParseIdleSeconds("cpu  2255 34 2290 130000 454 131 99 0 0 0"), 3);
+        => Assert.Equal(1304.54, IdleCoreSampler.ParseIdleSeconds("cpu  2255 34 2290 130000 454 131 99 0 0 0"), 3);
 
     [Fact]
     public void ParseIdleSeconds_AnythingElse_IsRefused()
-        => Assert.Throws<FormatException>(() => IdleCores.ParseIdleSeconds("intr 1 2 3 4 5 6 7"));
+        => Assert.Throws<FormatException>(() => IdleCoreSampler.ParseIdleSeconds("intr 1 2 3 4 5 6 7"));
 
     private void Write(int times, long microseconds)
     {

@@ -64,7 +64,7 @@ public sealed class CompletionTests
         for (int i = 0; i < count; i++)
         {
             ReadWaiter waiter = _pool.Rent();
-            waiter.ResumeOn = ResumeOn.EventLoop;
+            waiter.ResumeOn = ContinuationThread.EventLoop;
             WhenCompleted(waiter.CreateTask(), () =>
             {
                 if (Environment.CurrentManagedThreadId == loopThread && ++here == 2)

@@ -13,8 +13,8 @@ public sealed class ForwardDeduplicatorTests
     {
         ForwardDeduplicator gate = Leading(1);
 
-        Assert.Equal(ForwardVerdict.New, gate.Check(1, Peer, Run + 7));
-        Assert.Equal(ForwardVerdict.MaybeDuplicate, gate.Check(1, Peer, Run + 7));
+        Assert.Equal(DeduplicationResult.New, gate.Check(1, Peer, Run + 7));
+        Assert.Equal(DeduplicationResult.MaybeDuplicate, gate.Check(1, Peer, Run + 7));
     }
 
     [Fact]
@@ -22,9 +22,9 @@ public sealed class ForwardDeduplicatorTests
     {
         ForwardDeduplicator gate = Leading(1);
 
-        Assert.Equal(ForwardVerdict.New, gate.Check(1, Peer, Run + 100));
-        Assert.Equal(ForwardVerdict.New, gate.Check(1, Peer, Run + 3));
-        Assert.Equal(ForwardVerdict.MaybeDuplicate, gate.Check(1, Peer, Run + 3));
+        Assert.Equal(DeduplicationResult.New, gate.Check(1, Peer, Run + 100));
+        Assert.Equal(DeduplicationResult.New, gate.Check(1, Peer, Run + 3));
+        Assert.Equal(DeduplicationResult.MaybeDuplicate, gate.Check(1, Peer, Run + 3));
     }
 
     [Fact]
@@ -32,10 +32,10 @@ public sealed class ForwardDeduplicatorTests
     {
         ForwardDeduplicator gate = Leading(1);
 
-        Assert.Equal(ForwardVerdict.New, gate.Check(1, Peer, Run + 7));
-        Assert.Equal(ForwardVerdict.New, gate.Check(1, new NodeId(3), Run + 7));
-        Assert.Equal(ForwardVerdict.New, gate.Check(1, Peer, Run + Run + 7));
-        Assert.Equal(ForwardVerdict.MaybeDuplicate, gate.Check(1, Peer, Run + 7));
+        Assert.Equal(DeduplicationResult.New, gate.Check(1, Peer, Run + 7));
+        Assert.Equal(DeduplicationResult.New, gate.Check(1, new NodeId(3), Run + 7));
+        Assert.Equal(DeduplicationResult.New, gate.Check(1, Peer, Run + Run + 7));
+        Assert.Equal(DeduplicationResult.MaybeDuplicate, gate.Check(1, Peer, Run + 7));
     }
 
     [Fact]
@@ -43,9 +43,9 @@ public sealed class ForwardDeduplicatorTests
     {
         ForwardDeduplicator gate = Leading(1);
 
-        Assert.Equal(ForwardVerdict.New, gate.Check(1, Peer, Run + 200_000));
-        Assert.Equal(ForwardVerdict.MaybeDuplicate, gate.Check(1, Peer, Run + 5));
-        Assert.Equal(ForwardVerdict.New, gate.Check(1, Peer, Run + 200_000 - 65_535));
+        Assert.Equal(DeduplicationResult.New, gate.Check(1, Peer, Run + 200_000));
+        Assert.Equal(DeduplicationResult.MaybeDuplicate, gate.Check(1, Peer, Run + 5));
+        Assert.Equal(DeduplicationResult.New, gate.Check(1, Peer, Run + 200_000 - 65_535));
     }
 
     [Fact]
@@ -59,7 +59,7 @@ public sealed class ForwardDeduplicatorTests
         {
             ulong id = (ulong)Math.Max(0, (long)newest + random.Next(-30_000, 40));
             newest = Math.Max(newest, id);
-            Assert.Equal(seen.Add(id), gate.Check(1, Peer, Run + id) == ForwardVerdict.New);
+            Assert.Equal(seen.Add(id), gate.Check(1, Peer, Run + id) == DeduplicationResult.New);
         }
     }
 
@@ -68,20 +68,20 @@ public sealed class ForwardDeduplicatorTests
     {
         ForwardDeduplicator gate = Leading(5);
 
-        Assert.Equal(ForwardVerdict.MaybeDuplicate, gate.Check(4, Peer, Run + 1));
-        Assert.Equal(ForwardVerdict.MaybeDuplicate, gate.Check(6, Peer, Run + 1));
+        Assert.Equal(DeduplicationResult.MaybeDuplicate, gate.Check(4, Peer, Run + 1));
+        Assert.Equal(DeduplicationResult.MaybeDuplicate, gate.Check(6, Peer, Run + 1));
     }
 
     [Fact]
     public void Check_TermLedRecently_RemembersItsIds()
     {
         ForwardDeduplicator gate = Leading(5);
-        Assert.Equal(ForwardVerdict.New, gate.Check(5, Peer, Run + 1));
+        Assert.Equal(DeduplicationResult.New, gate.Check(5, Peer, Run + 1));
         gate.Lead(7);
 
-        Assert.Equal(ForwardVerdict.MaybeDuplicate, gate.Check(5, Peer, Run + 1));
-        Assert.Equal(ForwardVerdict.New, gate.Check(5, Peer, Run + 2));
-        Assert.Equal(ForwardVerdict.MaybeDuplicate, gate.Check(5, Peer, Run + 2));
+        Assert.Equal(DeduplicationResult.MaybeDuplicate, gate.Check(5, Peer, Run + 1));
+        Assert.Equal(DeduplicationResult.New, gate.Check(5, Peer, Run + 2));
+        Assert.Equal(DeduplicationResult.MaybeDuplicate, gate.Check(5, Peer, Run + 2));
     }
 
     [Fact]
@@ -93,8 +93,8 @@ public sealed class ForwardDeduplicatorTests
             gate.Lead(term);
         }
 
-        Assert.Equal(ForwardVerdict.MaybeDuplicate, gate.Check(1, Peer, Run + 1));
-        Assert.Equal(ForwardVerdict.New, gate.Check(2, Peer, Run + 1));
+        Assert.Equal(DeduplicationResult.MaybeDuplicate, gate.Check(1, Peer, Run + 1));
+        Assert.Equal(DeduplicationResult.New, gate.Check(2, Peer, Run + 1));
     }
 
     private static ForwardDeduplicator Leading(long term)

@@ -171,16 +171,16 @@ public sealed class RandomMembershipTests
                 case 0 when configuration.Members.Length < MaxMembers:
                     string name = $"m{configuration.NextId}";
                     NodeId replaced = _prng.NextBetween(0, 2) == 0 ? any : NodeId.None;
-                    _cluster.Change(member, new AddLearner(name, name, "", _prng.NextBetween(0, 3) > 0, replaced, 0));
+                    _cluster.Change(member, new LearnerAddition(name, name, "", _prng.NextBetween(0, 3) > 0, replaced, 0));
                     break;
                 case 1 when configuration.Members.Length > 1:
-                    _cluster.Change(member, new RemoveMember(any, Force: false));
+                    _cluster.Change(member, new MemberRemoval(any, Force: false));
                     break;
                 case 2:
-                    _cluster.Change(member, new PromoteLearner(any));
+                    _cluster.Change(member, new LearnerPromotion(any));
                     break;
                 case 3:
-                    _cluster.Change(member, new UpdateMember(any, null, $"http://c{_prng.NextBetween(0, 9)}", null));
+                    _cluster.Change(member, new MemberUpdate(any, null, $"http://c{_prng.NextBetween(0, 9)}", null));
                     break;
                 case 4:
                     _cluster.Transfer(member, _prng.NextBetween(0, 1) == 0 ? any : NodeId.None);

@@ -50,7 +50,7 @@ public sealed class JointConsensusTests
         // Voters 1,2,3 become 1,2,3,4: two of the three are no majority of the four.
         Driver leader = MembershipTests.WithLearner();
         leader.KeepUp(500, 2, 3, 4);
-        Assert.Equal(MembershipStatus.Appended, leader.Change(new PromoteLearner(Driver.Node(4))).Status);
+        Assert.Equal(MembershipStatus.Appended, leader.Change(new LearnerPromotion(Driver.Node(4))).Status);
         leader.ReadIndex();
         Heartbeat round = leader.Sent.OfType<Heartbeat>().Last();
 
@@ -77,7 +77,7 @@ public sealed class JointConsensusTests
         Driver leader = new Driver(5).Elected();
         leader.KeepUp(200, 2, 3, 4, 5);
 
-        MembershipResult result = leader.Change(new RemoveMember(Driver.Node(5), Force: false));
+        MembershipResult result = leader.Change(new MemberRemoval(Driver.Node(5), Force: false));
         Assert.True(leader.Raft.Configuration.IsJoint);
         leader.Sync();
         leader.Acknowledge(2, result.Index);
@@ -111,12 +111,12 @@ public sealed class JointConsensusTests
     {
         Driver promoting = MembershipTests.WithLearner();
         promoting.KeepUp(500, 2, 3, 4);
-        Assert.Equal(MembershipStatus.Appended, promoting.Change(new PromoteLearner(Driver.Node(4))).Status);
+        Assert.Equal(MembershipStatus.Appended, promoting.Change(new LearnerPromotion(Driver.Node(4))).Status);
         Assert.True(promoting.Raft.Configuration.IsJoint);
 
         Driver removing = new Driver().Elected();
         removing.KeepUp(200, 2, 3);
-        Assert.Equal(MembershipStatus.Appended, removing.Change(new RemoveMember(Driver.Node(3), Force: false)).Status);
+        Assert.Equal(MembershipStatus.Appended, removing.Change(new MemberRemoval(Driver.Node(3), Force: false)).Status);
         Assert.True(removing.Raft.Configuration.IsJoint);
     }
 

@@ -38,7 +38,7 @@ public sealed class LeadershipTransferTests
         leader.Transfer(3);
 
         Assert.Equal(ProposeStatus.NotLeader, leader.Propose("x").Status);
-        Assert.Equal(MembershipStatus.NotLeader, leader.Change(new RemoveMember(Driver.Node(2), Force: false)).Status);
+        Assert.Equal(MembershipStatus.NotLeader, leader.Change(new MemberRemoval(Driver.Node(2), Force: false)).Status);
         Assert.Equal(TransferStatus.Pending, leader.Transfer(2));
     }
 

@@ -103,7 +103,7 @@ public sealed class LearnerTests
 
         leader.KeepUp(500, 2, 3);
 
-        Assert.Equal(MembershipStatus.NotCaughtUp, leader.Change(new PromoteLearner(Driver.Node(4))).Status);
+        Assert.Equal(MembershipStatus.NotCaughtUp, leader.Change(new LearnerPromotion(Driver.Node(4))).Status);
     }
 
     [Fact]
@@ -135,6 +135,6 @@ public sealed class LearnerTests
 
         leader.KeepUp(1000, 2, 3);
 
-        Assert.Equal(MembershipStatus.NotCaughtUp, leader.Change(new PromoteLearner(Driver.Node(4))).Status);
+        Assert.Equal(MembershipStatus.NotCaughtUp, leader.Change(new LearnerPromotion(Driver.Node(4))).Status);
     }
 }

@@ -10,7 +10,7 @@ namespace RaftStore.Raft.Tests.Paper;
 /// <summary>Thesis chapter 4 without its section 4.3, a test per statement.</summary>
 public sealed class MembershipTests
 {
-    internal static readonly AddLearner Newcomer = new("n4", "127.0.0.1:7504", "", AutoPromote: false, NodeId.None, Instance: 44);
+    internal static readonly LearnerAddition Newcomer = new("n4", "127.0.0.1:7504", "", AutoPromote: false, NodeId.None, Instance: 44);
 
     [Fact]
     public void Section4_1_Configuration_TakesEffectWhenAppended()
@@ -71,11 +71,11 @@ public sealed class MembershipTests
         Driver leader = new Driver().Elected();
         leader.Change(Newcomer);
 
-        Assert.Equal(MembershipStatus.ChangePending, leader.Change(new UpdateMember(Driver.Node(2), null, "http://x", null)).Status);
+        Assert.Equal(MembershipStatus.ChangePending, leader.Change(new MemberUpdate(Driver.Node(2), null, "http://x", null)).Status);
 
         leader.Sync();
         leader.Acknowledge(2, leader.Raft.LastEntry.Index);
-        Assert.Equal(MembershipStatus.Appended, leader.Change(new UpdateMember(Driver.Node(2), null, "http://x", null)).Status);
+        Assert.Equal(MembershipStatus.Appended, leader.Change(new MemberUpdate(Driver.Node(2), null, "http://x", null)).Status);
     }
 
     [Fact]
@@ -86,7 +86,7 @@ public sealed class MembershipTests
     {
         Driver leader = new Driver().Elected();
         leader.KeepUp(200, 2, 3);
-        MembershipResult result = leader.Change(new RemoveMember(leader.Id, Force: false));
+        MembershipResult result = leader.Change(new MemberRemoval(leader.Id, Force: false));
         Assert.Equal(MembershipStatus.Appended, result.Status);
         leader.Sync();
         leader.Acknowledge(2, result.Index);
@@ -132,7 +132,7 @@ public sealed class MembershipTests
     {
         Driver leader = new Driver(5).Elected();
         leader.KeepUp(200, 2, 3, 4, 5);
-        leader.Change(new RemoveMember(Driver.Node(5), Force: false));
+        leader.Change(new MemberRemoval(Driver.Node(5), Force: false));
         leader.KeepUp(100, 2, 3, 4);
         Assert.False(leader.Raft.Configuration.IsMember(Driver.Node(5)));
         long left = leader.Raft.ConfigurationIndex;
@@ -154,7 +154,7 @@ public sealed class MembershipTests
     {
         Driver leader = new Driver(5).Elected();
         leader.KeepUp(200, 2, 3, 4, 5);
-        leader.Change(new RemoveMember(Driver.Node(5), Force: false));
+        leader.Change(new MemberRemoval(Driver.Node(5), Force: false));
 
         leader.KeepUp(4500, 2, 3, 4);
         leader.Forget();
@@ -226,7 +226,7 @@ public sealed class MembershipTests
         leader.KeepUp(200, 2);
 
         // Member 3 is dead; its replacement has its name and address.
-        MembershipResult added = leader.Change(new AddLearner("n3", "127.0.0.1:7503", "", AutoPromote: true, Driver.Node(3), Instance: 7));
+        MembershipResult added = leader.Change(new LearnerAddition("n3", "127.0.0.1:7503", "", AutoPromote: true, Driver.Node(3), Instance: 7));
         Assert.Equal((MembershipStatus.Appended, Driver.Node(4)), (added.Status, added.Member));
         leader.KeepUp(1500, 2, 4);
 
@@ -241,8 +241,8 @@ public sealed class MembershipTests
         Driver leader = new Driver().Elected();
         leader.KeepUp(1200, 2);
 
-        Assert.Equal(MembershipStatus.WouldLoseQuorum, leader.Change(new RemoveMember(Driver.Node(2), Force: false)).Status);
-        Assert.Equal(MembershipStatus.Appended, leader.Change(new RemoveMember(Driver.Node(3), Force: false)).Status);
+        Assert.Equal(MembershipStatus.WouldLoseQuorum, leader.Change(new MemberRemoval(Driver.Node(2), Force: false)).Status);
+        Assert.Equal(MembershipStatus.Appended, leader.Change(new MemberRemoval(Driver.Node(3), Force: false)).Status);
     }
 
     [Fact]
@@ -251,8 +251,8 @@ public sealed class MembershipTests
         Driver leader = new Driver(2).Elected();
         leader.KeepUp(200, 2);
 
-        Assert.Equal(MembershipStatus.WouldLoseQuorum, leader.Change(new RemoveMember(Driver.Node(2), Force: false)).Status);
-        Assert.Equal(MembershipStatus.Appended, leader.Change(new RemoveMember(Driver.Node(2), Force: true)).Status);
+        Assert.Equal(MembershipStatus.WouldLoseQuorum, leader.Change(new MemberRemoval(Driver.Node(2), Force: false)).Status);
+        Assert.Equal(MembershipStatus.Appended, leader.Change(new MemberRemoval(Driver.Node(2), Force: true)).Status);
     }
 
     [Fact]
@@ -263,7 +263,7 @@ public sealed class MembershipTests
         leader.Sync();
         leader.Sync();
 
-        Assert.Equal(MembershipStatus.NoVoterLeft, leader.Change(new RemoveMember(leader.Id, Force: true)).Status);
+        Assert.Equal(MembershipStatus.NoVoterLeft, leader.Change(new MemberRemoval(leader.Id, Force: true)).Status);
     }
 
     [Fact]
@@ -271,7 +271,7 @@ public sealed class MembershipTests
     {
         Driver leader = WithLearner();
         leader.KeepUp(200, 2, 3);
-        leader.Change(new RemoveMember(Driver.Node(4), Force: false));
+        leader.Change(new MemberRemoval(Driver.Node(4), Force: false));
         leader.KeepUp(100, 2, 3);
 
         Assert.Equal(Driver.Node(5), leader.Change(Newcomer).Member);
@@ -292,9 +292,9 @@ public sealed class MembershipTests
     {
         Driver leader = WithLearner();
 
-        Assert.Equal(MembershipStatus.ClaimedByAnother, leader.Change(new UpdateMember(Driver.Node(4), null, null, Instance: 45)).Status);
-        Assert.Equal(MembershipStatus.Unchanged, leader.Change(new UpdateMember(Driver.Node(4), null, null, Instance: 44)).Status);
-        Assert.Equal(MembershipStatus.Appended, leader.Change(new UpdateMember(Driver.Node(3), null, null, Instance: 33)).Status);
+        Assert.Equal(MembershipStatus.ClaimedByAnother, leader.Change(new MemberUpdate(Driver.Node(4), null, null, Instance: 45)).Status);
+        Assert.Equal(MembershipStatus.Unchanged, leader.Change(new MemberUpdate(Driver.Node(4), null, null, Instance: 44)).Status);
+        Assert.Equal(MembershipStatus.Appended, leader.Change(new MemberUpdate(Driver.Node(3), null, null, Instance: 33)).Status);
     }
 
     // A snapshot contains the applied configuration, here the one from the previous snapshot.

@@ -184,13 +184,13 @@ internal sealed class ScenarioRunner
                 string name = $"n{asked.Configuration.NextId}";
                 string? replaced = words.FirstOrDefault(word => word.StartsWith("replaces=", StringComparison.Ordinal));
                 NodeId replaces = replaced is null ? NodeId.None : new NodeId(Id(replaced[9..]));
-                Change(words[1], new AddLearner(name, $"{name}:1", "", words.Contains("promote"), replaces, Instance: 1));
+                Change(words[1], new LearnerAddition(name, $"{name}:1", "", words.Contains("promote"), replaces, Instance: 1));
                 break;
             case "promote":
-                Change(words[1], new PromoteLearner(new NodeId(Id(words[2]))));
+                Change(words[1], new LearnerPromotion(new NodeId(Id(words[2]))));
                 break;
             case "remove":
-                Change(words[1], new RemoveMember(new NodeId(Id(words[2])), words.Contains("force")));
+                Change(words[1], new MemberRemoval(new NodeId(Id(words[2])), words.Contains("force")));
                 break;
             case "transfer":
                 Say($"{words[1]}: {_nodes[Id(words[1])].Raft!.TransferLeadership(new NodeId(Id(words[2])))}");

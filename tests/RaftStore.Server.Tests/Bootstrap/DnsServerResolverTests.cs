@@ -88,8 +88,8 @@ public sealed class DnsServerResolverTests
     [InlineData("", false)]
     [InlineData("a..b", false)]
     [InlineData("täglich", false)]
-    public void DiscoverTarget_InvalidDnsName_IsRefused(string name, bool isTarget)
-        => Assert.Equal(isTarget, DiscoverTarget.TryParse($"dns://{name}:7500") is not null);
+    public void DiscoveryTarget_InvalidDnsName_IsRefused(string name, bool isTarget)
+        => Assert.Equal(isTarget, DiscoveryTarget.TryParse($"dns://{name}:7500") is not null);
 
     private static IEnumerable<string> Texts(IEnumerable<IPAddress> addresses) => addresses.Select(address => address.ToString());
 }

@@ -10,7 +10,7 @@ public sealed class ClientInputTests
     public void ReadAsync_EndlessRequests_MoveToAnotherThread()
     {
         Pipe pipe = new();
-        ClientInput input = new(pipe.Reader, meter: null, new RecentClients());
+        ClientInput input = new(pipe.Reader, meter: null, new ActiveClientCounter());
         int reads = 0;
         int readsHere = 0;
         using ManualResetEventSlim done = new();

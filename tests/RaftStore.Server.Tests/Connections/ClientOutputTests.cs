@@ -93,7 +93,7 @@ public sealed class ClientOutputTests
                 RemoteEndPoint = new IPEndPoint(new IPAddress([10, 0, 0, address]), 1),
                 Transport = new Transport(new Pipe().Reader, _answers.Writer),
             };
-            ClientOutput.Attach(connection, unread, NoLimits, new RecentClients());
+            ClientOutput.Attach(connection, unread, NoLimits, new ActiveClientCounter());
             _output = connection.Transport.Output;
             _feature = connection.Features.Get<ClientOutput>();
             IsClosed = connection.ConnectionClosed;

@@ -19,7 +19,7 @@ public sealed class AddressPublisherTests
     {
         Configuration members = new([new Member(new NodeId(1), "n1", hasPeer, hasClient), new Member(new NodeId(2), "n2", "c:1", "")]);
 
-        UpdateMember? change = AddressPublisher.FindChange(new PeerIdentity(new ClusterId(7), new NodeId(1), "n1", client, peer), members);
+        MemberUpdate? change = AddressPublisher.FindChange(new PeerIdentity(new ClusterId(7), new NodeId(1), "n1", client, peer), members);
 
         Assert.Equal((newPeer, newClient), (change?.PeerAddress, change?.ClientAddress));
         Assert.Equal(newPeer is null && newClient is null, change is null);

@@ -19,9 +19,9 @@ public sealed class QuotaAlarmTests
 
         Apply(store, PutCommand.Encode("a"u8, new byte[800 << 10]));
         alarm.Check(store.Current);
-        Assert.False(QuotaUse.Of(store.Current, ownBytes: 0).IsNearlyFull);
+        Assert.False(QuotaUsage.Of(store.Current, ownBytes: 0).IsNearlyFull);
         Apply(store, PutCommand.Encode("b"u8, new byte[130 << 10]));
-        Assert.True(QuotaUse.Of(store.Current, ownBytes: 0).IsNearlyFull);
+        Assert.True(QuotaUsage.Of(store.Current, ownBytes: 0).IsNearlyFull);
         alarm.Check(store.Current);
         alarm.Check(store.Current);
         Apply(store, DeleteCommand.Encode("a"u8));

@@ -40,7 +40,7 @@ public sealed class TrafficSamplerTests
             Write(i % 50 == 0 ? "hot" : $"cold/{i}");
         }
 
-        Traffic traffic = _sampler.Read();
+        TrafficEstimate traffic = _sampler.Read();
 
         Assert.InRange(traffic.Keys.Count, 1, TrafficSampler.Counters);
         Assert.Equal(new SampledKey("hot", IsPrefix: false), traffic.Keys[0].Item);

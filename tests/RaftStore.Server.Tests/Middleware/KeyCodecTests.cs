@@ -14,7 +14,7 @@ public sealed class KeyCodecTests
         {
             foreach (string text in new[] { $"%{value:X2}", $"%{value:x2}" })
             {
-                Assert.Equal(KeyDecoding.Done, KeyCodec.DecodePercent(text, plusIsSpace: false, target, out int length));
+                Assert.Equal(KeyDecodeResult.Done, KeyCodec.DecodePercent(text, plusIsSpace: false, target, out int length));
                 Assert.Equal((1, (byte)value), (length, target[0]));
             }
         }
@@ -28,7 +28,7 @@ public sealed class KeyCodecTests
     [InlineData("%%41")]
     [InlineData("%+1")]
     public void Percent_TwoDigitsMissing_IsRefused(string text) =>
-        Assert.Equal(KeyDecoding.BadPercent, KeyCodec.DecodePercent(text, plusIsSpace: false, new byte[16], out _));
+        Assert.Equal(KeyDecodeResult.BadPercent, KeyCodec.DecodePercent(text, plusIsSpace: false, new byte[16], out _));
 
     [Fact]
     public void Percent_Plus_IsASpaceInAQueryOnly()
@@ -45,8 +45,8 @@ public sealed class KeyCodecTests
     [InlineData("%61%62%63")]
     public void Percent_OneByteTooMany_IsTooLong(string text)
     {
-        Assert.Equal(KeyDecoding.TooLong, KeyCodec.DecodePercent(text, plusIsSpace: false, new byte[2], out _));
-        Assert.Equal(KeyDecoding.Done, KeyCodec.DecodePercent(text, plusIsSpace: false, new byte[3], out _));
+        Assert.Equal(KeyDecodeResult.TooLong, KeyCodec.DecodePercent(text, plusIsSpace: false, new byte[2], out _));
+        Assert.Equal(KeyDecodeResult.Done, KeyCodec.DecodePercent(text, plusIsSpace: false, new byte[3], out _));
     }
 
     [Fact]
@@ -62,7 +62,7 @@ public sealed class KeyCodecTests
             string padded = plain + new string('=', (4 - (plain.Length % 4)) % 4);
             foreach (string text in new[] { plain, padded, padded.Replace("=", "%3D", StringComparison.Ordinal) })
             {
-                Assert.Equal(KeyDecoding.Done, KeyCodec.DecodeBase64(text, target, out int decoded));
+                Assert.Equal(KeyDecodeResult.Done, KeyCodec.DecodeBase64(text, target, out int decoded));
                 Assert.Equal(bytes, target.AsSpan(0, decoded));
             }
         }
@@ -79,9 +79,9 @@ public sealed class KeyCodecTests
     [InlineData("YQ%3")]
     [InlineData("YQ%")]
     public void Base64_AnythingElse_IsRefused(string text) =>
-        Assert.Equal(KeyDecoding.BadBase64, KeyCodec.DecodeBase64(text, new byte[16], out _));
+        Assert.Equal(KeyDecodeResult.BadBase64, KeyCodec.DecodeBase64(text, new byte[16], out _));
 
     [Fact]
     public void Base64_LongerThanTheTarget_IsTooLong() =>
-        Assert.Equal(KeyDecoding.TooLong, KeyCodec.DecodeBase64("YWJjZA", new byte[3], out _));
+        Assert.Equal(KeyDecodeResult.TooLong, KeyCodec.DecodeBase64("YWJjZA", new byte[3], out _));
 }

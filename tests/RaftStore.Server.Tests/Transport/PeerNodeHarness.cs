@@ -107,7 +107,7 @@ internal sealed class PeerNodeHarness : IDisposable
     /// <summary>Connects to the other members and accepts their connections. Before this call they are told to try again.</summary>
     public void Dial()
     {
-        Transport.Start(new PeerEvents(
+        Transport.Start(new PeerCallbacks(
             (from, channel, frame) =>
             {
                 if (Judge(frame) is { } error)

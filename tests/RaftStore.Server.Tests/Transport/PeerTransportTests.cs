@@ -238,7 +238,7 @@ public sealed class PeerTransportTests
             Microsoft.Extensions.Logging.Abstractions.NullLogger.Instance);
         two.Dial();
         int connected = 0;
-        transport.Start(new PeerEvents((_, _, _) => null, (_, _) => Interlocked.Increment(ref connected), (_, _) => { }, _ => { }), members);
+        transport.Start(new PeerCallbacks((_, _, _) => null, (_, _) => Interlocked.Increment(ref connected), (_, _) => { }, _ => { }), members);
 
         Eventually.True(() => Volatile.Read(ref connected) == 3, "the second address is tried");
     }

@@ -62,10 +62,10 @@ public sealed class ProbeClientTests
             await socket.ReceiveAsync(new byte[1]);
         });
 
-        PeerProbe wrong = await PeerProbe.AskAsync(Asker, web.LocalEndpoint.ToString()!, 10_000, new PeerSockets(new PeerMeter()));
+        PeerProbeResult wrong = await PeerProbeResult.AskAsync(Asker, web.LocalEndpoint.ToString()!, 10_000, new PeerSockets(new PeerMeter()));
         await answering;
         web.Stop();
-        PeerProbe nobody = await PeerProbe.AskAsync(Asker, web.LocalEndpoint.ToString()!, 10_000, new PeerSockets(new PeerMeter()));
+        PeerProbeResult nobody = await PeerProbeResult.AskAsync(Asker, web.LocalEndpoint.ToString()!, 10_000, new PeerSockets(new PeerMeter()));
 
         Assert.Null(wrong.Node);
         Assert.Contains("not those of a RaftStore peer", wrong.Error, StringComparison.Ordinal);

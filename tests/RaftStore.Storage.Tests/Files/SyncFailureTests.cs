@@ -107,12 +107,12 @@ public sealed class SyncFailureTests : IDisposable
             disk.SetContent($"{LogDriver.Directory}/{System.IO.Path.GetFileName(path)}", File.ReadAllBytes(path));
         }
 
-        if (!disk.FileExists($"{LogDriver.Directory}/{DurableEndFile.Name}"))
+        if (!disk.FileExists($"{LogDriver.Directory}/{DurableLogEndFile.Name}"))
         {
             return disk;
         }
 
-        using DurableEndFile durable = DurableEndFile.Open(disk, LogDriver.Directory, new ClusterId(1));
+        using DurableLogEndFile durable = DurableLogEndFile.Open(disk, LogDriver.Directory, new ClusterId(1));
         string segment = WalDirectory.SegmentPath(LogDriver.Directory, durable.Value.Position.Segment);
         if (disk.FileExists(segment))
         {

@@ -111,7 +111,7 @@ public sealed class SnapshotReceivingTests
             if (line.StartsWith("pwrite", StringComparison.Ordinal))
             {
                 unsynced += int.Parse(line[(line.LastIndexOf('+') + 1)..], System.Globalization.CultureInfo.InvariantCulture);
-                Assert.InRange(unsynced, 0, GrowingFile.MaxUnsyncedBytes);
+                Assert.InRange(unsynced, 0, PeriodicSyncWriter.MaxUnsyncedBytes);
             }
             else if (line.StartsWith("fdatasync", StringComparison.Ordinal))
             {

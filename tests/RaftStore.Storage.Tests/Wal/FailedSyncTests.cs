@@ -38,7 +38,7 @@ public sealed class FailedSyncTests
             LogDriver driver = FailToSync(payloadBytes: 2000, seed);
             driver.Log!.Dispose();
             driver.Disk.Restart();
-            using (DurableEndFile durable = DurableEndFile.Open(driver.Disk, LogDriver.Directory, LogDriver.Cluster))
+            using (DurableLogEndFile durable = DurableLogEndFile.Open(driver.Disk, LogDriver.Directory, LogDriver.Cluster))
             {
                 ScannedLog scanned = LogScanner.Scan(driver.Disk, LogDriver.Directory, LogDriver.Cluster, durable.Value, wantedAfter: 0, maxTerm: 1,
                     markStepBytes: 1);

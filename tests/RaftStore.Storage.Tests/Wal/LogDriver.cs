@@ -123,7 +123,7 @@ internal sealed class LogDriver
     {
         try
         {
-            LogEndReader reader = new(Directory, Cluster);
+            LiveLogReader reader = new(Directory, Cluster);
             reader.Read(disk, snapshot, (_, _) => false);
             return $"{reader.Last}, {reader.HardState}";
         }

@@ -56,8 +56,8 @@ public sealed class LogForgeryTests
     [InlineData("hardstate", 24, "writes, more than any disk can take")]
     [InlineData("durable", 24, "writes, more than any disk can take")]
     [InlineData("hardstate", 32, "it claims term")]
-    [InlineData("durable", 32, "it claims DurableEnd")]
-    [InlineData("durable", 56, "it claims DurableEnd")]
+    [InlineData("durable", 32, "it claims DurableLogEnd")]
+    [InlineData("durable", 56, "it claims DurableLogEnd")]
     public void Count_Impossible_RefusedWithFileName(string name, int place, string why)
     {
         LogDriver driver = Begun();
@@ -252,7 +252,7 @@ public sealed class LogForgeryTests
     }
 
     [Fact]
-    public void DurableEnd_FromAnotherLog_IsRefused()
+    public void DurableLogEnd_FromAnotherLog_IsRefused()
     {
         LogDriver other = new LogDriver().Start();
         other.Write(Vote, batches: [LogDriver.Batch(1, 1, 1, 5)]);

@@ -6,12 +6,12 @@ public sealed class RecoveryTableTests
 {
     [Fact]
     public void Rules_AllFindings_HaveOneRowEachInOrder()
-        => Assert.Equal(Enum.GetValues<RecordFinding>(), RecoveryTable.Rules.Select(rule => rule.Found));
+        => Assert.Equal(Enum.GetValues<RecordScanResult>(), RecoveryTable.Rules.Select(rule => rule.Found));
 
     [Fact]
     public void Rules_BelowDurableEnd_AcceptOrRefuse()
         => Assert.All(RecoveryTable.Rules, rule => Assert.True(
-            rule.Found == RecordFinding.Record
+            rule.Found == RecordScanResult.Record
                 ? rule.BelowDurableEnd == RecoveryVerdict.Accept
                 : rule.BelowDurableEnd is RecoveryVerdict.Corrupt or RecoveryVerdict.Unsupported));
 

@@ -66,7 +66,7 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
     private static IEnumerator CheckAndExecute(TransactionPlan plan, AppliedEntry entry)
     {
         KvState state = entry.State;
-        TransactionCost cost = new(state.Versions, ChangeId.Latest, state.Limits, new RevisionLimits(state.CompactedRevision, state.Revision), state);
+        TransactionCost cost = new(state.Versions, ChangeId.Latest, state.Limits, new RevisionBounds(state.CompactedRevision, state.Revision), state);
         TransactionBranch chosen = new(plan);
         foreach (object? pause in cost.Check(plan, chosen))
         {

@@ -13,7 +13,7 @@ namespace RaftStore.Kv.Commands.Transactions;
 /// <param name="limits">The active limits.</param>
 /// <param name="readable">The revisions that can be read.</param>
 /// <param name="state">The state that the transaction changes; null for a read-only transaction that bypasses the log.</param>
-internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimits limits, RevisionLimits readable, KvState? state = null)
+internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimits limits, RevisionBounds readable, KvState? state = null)
 {
     /// <summary>An entry may write this many bytes, or 1/16 of the quota if that is more. Replaced versions stay in memory until the entry ends.</summary>
     private const long MaxPutBytes = 32 << 20;
@@ -48,8 +48,9 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     internal KvStatus Status { get; private set; }
 
     /// <summary>After <see cref="Check"/>: the budget for returning range items inline in the result.</summary>
-    internal InlineBudget Inline => _measuresRanges
-        ? InlineBudget.Unlimited : InlineBudget.Default with { Bytes = Math.Min(InlineBudget.Default.Bytes, HardLimits.MaxResultBytes - _resultBytes) };
+    internal InlineItemBudget Inline => _measuresRanges
+        ? InlineItemBudget.Unlimited
+        : InlineItemBudget.Default with { Bytes = Math.Min(InlineItemBudget.Default.Bytes, HardLimits.MaxResultBytes - _resultBytes) };
 
     private bool CountsKeys => _measuresRanges || limits.MaxRangeKeys != KvLimits.None;
 
@@ -79,8 +80,8 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
         + plan.Success.Concat(plan.Failure).Sum(operation => operation.Nested is { } nested ? CountCompared(nested) : 0);
 
     /// <summary>True if a put keeps the key's value or lease, or names a single-key lease. Such a lease ends when its key changes.</summary>
-    private bool NeedsOldVersion(in PutCommand put) => put.KeepsValue || put.Lease.Kind == PutLeaseKind.Kept
-        || (put.Lease.Kind == PutLeaseKind.Existing && state!.Leases.Find(put.Lease.Number) is { IsSingleKey: true });
+    private bool NeedsOldVersion(in PutCommand put) => put.KeepsValue || put.Lease.Kind == LeaseBindingKind.Kept
+        || (put.Lease.Kind == LeaseBindingKind.Existing && state!.Leases.Find(put.Lease.Number) is { IsSingleKey: true });
 
     /// <summary>True if a put needs a key's old version, but an earlier operation changes that key. Puts are checked against the initial state.</summary>
     /// <param name="needed">The keys whose old versions are needed after this branch. The method adds the keys that this branch needs.</param>
@@ -169,7 +170,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
         return CommandLayout.TryRead(command, out ReadRangeCommand read) ? AddRead(read.Query) : KvStatus.Done;
     }
 
-    private KvStatus AddPut(in PutCommand put, in VersionedKey was, KvState changed)
+    private KvStatus AddPut(in PutCommand put, in KeyLookupResult was, KvState changed)
     {
         _needsOldVersions |= NeedsOldVersion(put);
         _putBytes += put.StoredBytes(was);

@@ -5,7 +5,7 @@ using RaftStore.Services.Accounts;
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>etcd's service <c>Auth</c>: users and roles.</summary>
-internal sealed class EtcdAuthService(NodeService node, AuthService auth, Passwords passwords)
+internal sealed class EtcdAuthService(NodeService node, AuthService auth, PasswordHashing passwords)
 {
     private static readonly Comparer<Permission> ByKey = Comparer<Permission>.Create((left, right) => left.Key.Span.SequenceCompareTo(right.Key.Span));
 
@@ -117,7 +117,7 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Passwo
     {
         AuthView rules = await ReadAsync(call, RequiredPermission.Authenticated);
         if (rules.Find(call.Service.Caller.Account)?.Roles.Contains(request.Role) != true
-            && Permissions.Check(call.Service with { Permission = RequiredPermission.Auth }, rules) is { } refused)
+            && Authorizer.Check(call.Service with { Permission = RequiredPermission.Auth }, rules) is { } refused)
         {
             throw EtcdErrors.Of(refused);
         }
@@ -195,7 +195,7 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Passwo
     /// <param name="hashed">A bcrypt hash. If it is given, the password is ignored.</param>
     private async Task<string> HashAsync(string? password, string? hashed)
     {
-        (string? hash, Problem? unusable) = hashed is { Length: > 0 } ? Passwords.ReadBcrypt(hashed)
+        (string? hash, Problem? unusable) = hashed is { Length: > 0 } ? PasswordHashing.ReadBcrypt(hashed)
             : password is { Length: > 0 } ? await passwords.HashAsync(password) : (AuthAccount.LockedSecret, null);
         return hash ?? throw EtcdErrors.Of(unusable!);
     }

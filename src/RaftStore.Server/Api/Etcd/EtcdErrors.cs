@@ -62,7 +62,7 @@ internal static class EtcdErrors
     /// <summary>The error for a caller without permission for a key.</summary>
     public static RpcException Of(AccessDeniedException denied)
         =>
-        Of(denied.IsAuthenticated ? Permissions.Refuse(isAuthenticated: true) : Permissions.LoginEnded());
+        Of(denied.IsAuthenticated ? Authorizer.Refuse(isAuthenticated: true) : Authorizer.LoginEnded());
 
     /// <summary>Converts an error from the services into etcd's error.</summary>
     public static RpcException Of(Problem problem)
@@ -70,7 +70,7 @@ internal static class EtcdErrors
         ProblemType type = problem.Type;
         (StatusCode code, string message) = type switch
         {
-            _ when problem == Outcomes.NotSupportedByAll => (StatusCode.Unavailable, problem.Detail),
+            _ when problem == OutcomeMapper.NotSupportedByAll => (StatusCode.Unavailable, problem.Detail),
             _ when type == ProblemType.Timeout || type == ProblemType.NotProposed || type == ProblemType.NoLeader
                 => (StatusCode.Unavailable, "request timed out"),
             _ when type == ProblemType.Overloaded || type == ProblemType.RateLimited => (StatusCode.ResourceExhausted, "too many requests"),

@@ -15,7 +15,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store)
     {
         RangeQuery query = EtcdMessages.ToQuery(request);
         bool isShort = request.RangeEnd.IsEmpty && query is { IsSimple: true, CountOnly: false, KeysOnly: false };
-        ReadOutcome read = await store.ReadAsync(call.Service, ConstraintsOf(request), isShort ? ResumeOn.EventLoop : ResumeOn.ThreadPool);
+        ReadOutcome read = await store.ReadAsync(call.Service, ConstraintsOf(request), isShort ? ContinuationThread.EventLoop : ContinuationThread.ThreadPool);
         KvReader reader = read.Reader ?? throw ErrorOf(call, query, read.Problem!);
         RangeResponse? response = null;
         try
@@ -78,8 +78,9 @@ internal sealed class EtcdKvService(NodeService node, KvService store)
     /// <summary>Writes a key.</summary>
     public async Task<PutResponse> PutAsync(EtcdCall call, PutRequest request)
     {
-        PutLease lease = CheckPut(request);
-        ChangeOutcome outcome = await store.WriteAsync(call.Service, ToCommand(request, lease), request.PrevKv ? ResumeOn.ThreadPool : ResumeOn.EventLoop);
+        LeaseBinding lease = CheckPut(request);
+        ChangeOutcome outcome = await store.WriteAsync(
+            call.Service, ToCommand(request, lease), request.PrevKv ? ContinuationThread.ThreadPool : ContinuationThread.EventLoop);
         return outcome.Problem is { } refused
             ? throw EtcdErrors.Of(refused)
             : new PutResponse { Header = node.HeaderAt(outcome.Result.Revision), PrevKv = outcome.Result.Previous.ToMessage() };
@@ -105,12 +106,12 @@ internal sealed class EtcdKvService(NodeService node, KvService store)
     }
 
     /// <summary>The command for a put that has passed <see cref="CheckPut"/>.</summary>
-    public static PutCommand ToCommand(PutRequest request, PutLease lease) =>
+    public static PutCommand ToCommand(PutRequest request, LeaseBinding lease) =>
         new(request.Key.Span, request.Value.Span, wantsPrevious: request.PrevKv, lease: lease) { KeepsValue = request.IgnoreValue };
 
     /// <summary>Checks a put.</summary>
     /// <returns>The key's lease.</returns>
-    public static PutLease CheckPut(PutRequest request)
+    public static LeaseBinding CheckPut(PutRequest request)
     {
         if (request.Key.IsEmpty)
         {
@@ -127,7 +128,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store)
             throw EtcdErrors.LeaseProvided();
         }
 
-        return request.IgnoreLease ? PutLease.Kept : request.Lease == 0 ? PutLease.None : PutLease.Of(request.Lease);
+        return request.IgnoreLease ? LeaseBinding.Kept : request.Lease == 0 ? LeaseBinding.None : LeaseBinding.Of(request.Lease);
     }
 
     /// <summary>The response to a query, without its header.</summary>
@@ -160,7 +161,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store)
     /// <summary>Converts a read error. A caller without read permission must not learn whether the revision was compacted.</summary>
     private RpcException ErrorOf(EtcdCall call, RangeQuery query, Problem problem) => EtcdErrors.Of(
         problem.Type.Status is not (StatusCodes.Status401Unauthorized or >= StatusCodes.Status500InternalServerError)
-        && !store.MayStillRead(call.Service, query.Range) ? Permissions.Refuse(true) : problem);
+        && !store.MayStillRead(call.Service, query.Range) ? Authorizer.Refuse(true) : problem);
 
     private static ReadConstraints ConstraintsOf(RangeRequest request)
         => new(request.Serializable, Revision: request.Revision > 0 ? request.Revision : null) { ReadsKeys = true };

@@ -110,7 +110,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
         AccountPermissions permissions = view.Table<AuthView>().PermissionsOf(call.Service.Caller.Account);
         if (!permissions.IsUnrestricted && !view.Table<LeasesView>().All.All(lease => lease.Keys.All(key => permissions.MayRead(key))))
         {
-            throw EtcdErrors.Of(Permissions.Refuse(true));
+            throw EtcdErrors.Of(Authorizer.Refuse(true));
         }
 
         return new LeaseLeasesResponse

@@ -59,7 +59,7 @@ internal sealed class EtcdMaintenanceService(NodeService node, KvService store, 
                 .. Alarms.Of(node).Select(alarm => $"memberID:{Self} alarm:{Alarms.NameOf(alarm)} "),
             ],
             StorageVersion = ClusterVersion,
-            DbSizeQuota = node.View is { } view ? QuotaUse.Of(view, settings.QuotaBytes).LimitBytes : 0,
+            DbSizeQuota = node.View is { } view ? QuotaUsage.Of(view, settings.QuotaBytes).LimitBytes : 0,
             DowngradeInfo = new DowngradeInfo(),
         });
     }

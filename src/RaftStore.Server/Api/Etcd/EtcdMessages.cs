@@ -54,7 +54,7 @@ internal static class EtcdMessages
         Order = Enum.IsDefined(request.SortTarget) && Enum.IsDefined(request.SortOrder)
             ? (ItemOrder)request.SortTarget : throw EtcdErrors.Invalid("invalid sort option"),
         IsDescending = request.SortOrder == SortOrder.Descend,
-        Created = new RevisionLimits(request.MinCreateRevision, request.MaxCreateRevision),
-        Modified = new RevisionLimits(request.MinModRevision, request.MaxModRevision),
+        Created = new RevisionBounds(request.MinCreateRevision, request.MaxCreateRevision),
+        Modified = new RevisionBounds(request.MinModRevision, request.MaxModRevision),
     };
 }

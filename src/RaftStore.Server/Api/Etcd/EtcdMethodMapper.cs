@@ -114,7 +114,7 @@ internal sealed class EtcdMethodMapper(EtcdInterceptor interceptor, JsonGateway 
         {
             TResponse response = await handler(CallOf(http, context.CancellationToken), request);
             responses.WriteOptions = WithoutFlush;
-            await (await memory.HoldAsync(http, response, isJson: false) ? LongResponse.SendAsync(http, response) : responses.WriteAsync(response));
+            await (await memory.HoldAsync(http, response, isJson: false) ? ChunkedGrpcResponse.SendAsync(http, response) : responses.WriteAsync(response));
         }
         catch (AccessDeniedException denied)
         {
@@ -122,7 +122,7 @@ internal sealed class EtcdMethodMapper(EtcdInterceptor interceptor, JsonGateway 
         }
         catch (RevisionCompactedException compacted)
         {
-            throw EtcdErrors.Of(Outcomes.Of(compacted));
+            throw EtcdErrors.Of(OutcomeMapper.Of(compacted));
         }
     }
 

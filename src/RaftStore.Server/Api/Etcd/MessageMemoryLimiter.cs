@@ -39,7 +39,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
             server.MaxRequestBodySize = null;
         }
 
-        ArrivingRequest request = new(budget.Requests, context.Request.BodyReader, isPublic ? new CancellationTokenSource(PublicTimeout) : null);
+        MeteredRequestBody request = new(budget.Requests, context.Request.BodyReader, isPublic ? new CancellationTokenSource(PublicTimeout) : null);
         context.Features.Set<IRequestBodyPipeFeature>(request);
         context.Response.RegisterForDispose(request);
     }
@@ -104,7 +104,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
 
     /// <summary>A request body that charges its buffered bytes to the budget.</summary>
     /// <param name="publicDeadline">The deadline of a request that may be unauthenticated; null for other requests.</param>
-    private sealed class ArrivingRequest(MemoryLimiter memory, PipeReader body, CancellationTokenSource? publicDeadline)
+    private sealed class MeteredRequestBody(MemoryLimiter memory, PipeReader body, CancellationTokenSource? publicDeadline)
         : PipeReader, IRequestBodyPipeFeature, IDisposable
     {
         private MemoryLimiter.Permit? _permit;

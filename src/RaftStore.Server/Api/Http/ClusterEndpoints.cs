@@ -70,7 +70,7 @@ internal sealed class ClusterEndpoints(
 
         // Exact totals would reveal when another user creates a key, and how long the value is.
         bool showsTotals = view is not null
-            && Permissions.Check(new ServiceCall(request.Call.Caller, RequiredPermission.Metrics), view.Table<AuthView>()) is null;
+            && Authorizer.Check(new ServiceCall(request.Call.Caller, RequiredPermission.Metrics), view.Table<AuthView>()) is null;
         Contracts.NodeStatus body = Describe(status, hash, showsTotals);
         return common.WriteJson(context.Response, view is null ? body : WithStore(body, view, showsTotals), view?.Revision ?? 0);
     }
@@ -159,7 +159,7 @@ internal sealed class ClusterEndpoints(
 
     private Contracts.NodeStatus WithStore(Contracts.NodeStatus status, KvView view, bool showsTotals)
     {
-        QuotaUse quota = QuotaUse.Of(view, settings.QuotaBytes);
+        QuotaUsage quota = QuotaUsage.Of(view, settings.QuotaBytes);
         return status with
         {
             Revision = view.Revision,

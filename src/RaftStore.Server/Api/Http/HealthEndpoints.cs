@@ -12,14 +12,14 @@ internal sealed class HealthEndpoints(NodeService node, CommonHeaders common, Se
 
     /// <summary>A named health check.</summary>
     /// <param name="RunAsync">Returns what is wrong, or null.</param>
-    private sealed record Check(string Name, Func<ValueTask<string?>> RunAsync);
+    private sealed record HealthCheck(string Name, Func<ValueTask<string?>> RunAsync);
 
     /// <summary>Maps each probe, and a subpath for each of its checks.</summary>
     public void Map(IEndpointRouteBuilder routes)
     {
         // Liveness only means that the server responds. A failed node stops, and restarting a node that is loading or waiting would not help.
-        Check[] live = [new("serializable_read", () => default)];
-        Check[] ready =
+        HealthCheck[] live = [new("serializable_read", () => default)];
+        HealthCheck[] ready =
         [
             new("running", () => new(node.Stopping.IsCancellationRequested ? "shutting down" : null)),
             new("data_corruption", () => new(node.StatusOrNull?.Divergence is null ? null : "the state differs from the others'; run kvctl member repair")),
@@ -28,7 +28,7 @@ internal sealed class HealthEndpoints(NodeService node, CommonHeaders common, Se
         ];
 
         // This check is not part of /readyz itself: a learner serves our own API, so it counts as ready.
-        Check voter = new("non_learner", () => new(node.Members?.IsLearner(node.Id) == false ? null : "this node has no vote"));
+        HealthCheck voter = new("non_learner", () => new(node.Members?.IsLearner(node.Id) == false ? null : "this node has no vote"));
         MapProbe(routes, "livez", live, live);
         MapProbe(routes, "readyz", ready, [.. ready, voter]);
         if (settings.ServesEtcd)
@@ -37,21 +37,21 @@ internal sealed class HealthEndpoints(NodeService node, CommonHeaders common, Se
         }
     }
 
-    private void MapProbe(IEndpointRouteBuilder routes, string name, Check[] byDefault, Check[] all)
+    private void MapProbe(IEndpointRouteBuilder routes, string name, HealthCheck[] byDefault, HealthCheck[] all)
     {
         routes.MapGetAndHead($"/{name}", (context, _) => ProbeAsync(context, byDefault)).WithMetricName(name);
-        foreach (Check check in all)
+        foreach (HealthCheck check in all)
         {
             routes.MapGetAndHead($"/{name}/{check.Name}", (context, _) => ProbeAsync(context, [check])).WithMetricName(name);
         }
     }
 
-    private async ValueTask<Problem?> ProbeAsync(HttpContext context, Check[] checks)
+    private async ValueTask<Problem?> ProbeAsync(HttpContext context, HealthCheck[] checks)
     {
         IQueryCollection query = context.Request.Query;
         bool isVerbose = query.TryGetValue("verbose", out var verbose) && verbose != "false";
         StringBuilder report = new();
-        foreach (Check check in checks.Where(check => !query["exclude"].Contains(check.Name)))
+        foreach (HealthCheck check in checks.Where(check => !query["exclude"].Contains(check.Name)))
         {
             string? fault = await check.RunAsync();
             if (fault is not null && !isVerbose)
@@ -95,5 +95,5 @@ internal sealed class HealthEndpoints(NodeService node, CommonHeaders common, Se
         ? FormattableString.Invariant($"loading a snapshot: {loading.LoadedBytes >> 20} of {loading.LengthBytes >> 20} MiB") : null;
 
     private async ValueTask<string?> CheckReadAsync() => !node.IsStarted
-        ? node.PhaseDetail : Outcomes.OfRead(await node.ConfirmReadAsync(ConfirmTimeoutMs))?.Detail;
+        ? node.PhaseDetail : OutcomeMapper.OfRead(await node.ConfirmReadAsync(ConfirmTimeoutMs))?.Detail;
 }

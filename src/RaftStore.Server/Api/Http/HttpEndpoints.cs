@@ -138,7 +138,7 @@ internal static class HttpEndpoints
             .Describe<Dictionary<string, JsonElement>, Dictionary<string, JsonElement>>("Change replicated settings atomically");
         routes.MapPost("/v1/compact", routes.Create<CompactEndpoint>().HandleAsync).WithMetricName("compact")
             .Describe<CompactRequest, CompactResponse>("Drop the history before a revision");
-        routes.MapPost("/v1/revision/bump", routes.Create<BumpEndpoint>().HandleAsync).WithMetricName("bump")
+        routes.MapPost("/v1/revision/bump", routes.Create<RevisionBumpEndpoint>().HandleAsync).WithMetricName("bump")
             .Describe<BumpRevisionRequest, CompactResponse>("Continue above a revision");
         routes.MapGetAndHead("/v1/snapshot", routes.Create<SnapshotEndpoint>().GetAsync).RequirePermission(RequiredPermission.Snapshot)
             .WithMetricName("snapshot")

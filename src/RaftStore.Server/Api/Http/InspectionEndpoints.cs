@@ -53,7 +53,7 @@ internal sealed class InspectionEndpoints(
             return new(malformed);
         }
 
-        Traffic sampled = traffic.Read();
+        TrafficEstimate sampled = traffic.Read();
         return new(common.WriteJson(context.Response, new TrafficReport(
             sampled.DurationMs,
             [
@@ -95,6 +95,6 @@ internal sealed class InspectionEndpoints(
         }
 
         using ReadOutcome read = await store.ReadAsync(request.Call, query.Constraints with { ReadsKeys = true, IsInspection = true });
-        return KvReads.SetStaleness(context.Response, read) ?? SlowClientLimiter.Check(context) ?? await respond(query, read.Reader!);
+        return KvReadHandler.SetStaleness(context.Response, read) ?? SlowClientLimiter.Check(context) ?? await respond(query, read.Reader!);
     }
 }

@@ -39,7 +39,7 @@ internal static class JsonBody
         body = default!;
         try
         {
-            Problem? problem = new ShapeCheck(json, limits ?? JsonLimits.Default).Next(typeof(T), field: null);
+            Problem? problem = new SchemaValidator(json, limits ?? JsonLimits.Default).Next(typeof(T), field: null);
             body = problem is null ? JsonSerializer.Deserialize(json, TypeInfo<T>())! : body;
             return problem;
         }
@@ -111,7 +111,7 @@ internal static class JsonBody
 
     /// <summary>Validates a document against a record's generated metadata, before any object is created. The serializer's strict mode is not enough: it treats
     /// null as an absent field, does not limit lists, and names .NET types in its errors instead of the valid fields.</summary>
-    private ref struct ShapeCheck(ReadOnlySpan<byte> json, JsonLimits limits)
+    private ref struct SchemaValidator(ReadOnlySpan<byte> json, JsonLimits limits)
     {
         private Utf8JsonReader _reader = new(json, new JsonReaderOptions { MaxDepth = limits.MaxDepth });
         private int _items;

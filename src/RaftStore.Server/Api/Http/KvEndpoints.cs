@@ -10,17 +10,17 @@ internal sealed class KvEndpoints
     /// <summary>How many request objects the pool keeps. This is about the expected number of concurrent requests.</summary>
     private const int MaxPooledRequests = 1024;
 
-    private readonly KvReads _reads;
-    private readonly KvLists _lists;
-    private readonly KvWrites _writes;
+    private readonly KvReadHandler _reads;
+    private readonly KvListHandler _lists;
+    private readonly KvWriteHandler _writes;
     private readonly DefaultObjectPool<KvRequest> _pool;
 
     /// <summary>Creates the handlers for the keys in <paramref name="store"/>.</summary>
     public KvEndpoints(KvService store, BodyReader bodies, CommonHeaders common)
     {
-        _reads = new KvReads(store, common);
-        _lists = new KvLists(store, common);
-        _writes = new KvWrites(store, bodies, common);
+        _reads = new KvReadHandler(store, common);
+        _lists = new KvListHandler(store, common);
+        _writes = new KvWriteHandler(store, bodies, common);
         _pool = new DefaultObjectPool<KvRequest>(new PoolPolicy(bodies, request => _pool!.Return(request)), MaxPooledRequests);
     }
 

@@ -74,7 +74,7 @@ internal sealed class KvRequest(BodyBuffer body, Action<KvRequest>? returnToPool
     public bool WantsPrevious { get; set; }
 
     /// <summary><c>ttl</c> or <c>lease</c>: the key's lease.</summary>
-    public PutLease Lease { get; set; }
+    public LeaseBinding Lease { get; set; }
 
     /// <summary><c>from_revision</c>; null if not given.</summary>
     public long? FromRevision { get; set; }
@@ -138,7 +138,7 @@ internal sealed class KvRequest(BodyBuffer body, Action<KvRequest>? returnToPool
         Revision = null;
         MaxStalenessMs = null;
         WantsPrevious = false;
-        Lease = PutLease.None;
+        Lease = LeaseBinding.None;
         FromRevision = null;
         Filter = null;
         ProgressMs = null;

@@ -57,8 +57,8 @@ internal static class KvRequestParser
     private static Problem? ParsePathKey(ReadOnlySpan<char> encoded, KvRequest into)
     {
         Span<byte> buffer = into.KeyBuffer(encoded.Length);
-        KeyDecoding decoding = KeyCodec.DecodePercent(encoded, plusIsSpace: false, buffer, out int length);
-        if (decoding == KeyDecoding.Done && length > 0 && buffer[..length].Contains((byte)0))
+        KeyDecodeResult decoding = KeyCodec.DecodePercent(encoded, plusIsSpace: false, buffer, out int length);
+        if (decoding == KeyDecodeResult.Done && length > 0 && buffer[..length].Contains((byte)0))
         {
             return new Problem(ProblemType.InvalidKey, "A key with a zero byte cannot be in the path. Use ?key64= with the key in base64url.");
         }
@@ -66,15 +66,15 @@ internal static class KvRequestParser
         return SetKey(decoding, length, "The key in the path", into);
     }
 
-    private static Problem? SetKey(KeyDecoding decoding, int length, string what, KvRequest into)
+    private static Problem? SetKey(KeyDecodeResult decoding, int length, string what, KvRequest into)
     {
-        if (decoding == KeyDecoding.Done && length > 0)
+        if (decoding == KeyDecodeResult.Done && length > 0)
         {
             into.SetKeyLength(length);
             return null;
         }
 
-        return new Problem(ProblemType.InvalidKey, decoding == KeyDecoding.Done
+        return new Problem(ProblemType.InvalidKey, decoding == KeyDecodeResult.Done
             ? $"{what} is empty. A key has 1 to {HardLimits.MaxKeyBytes} bytes." : $"{what} {Reason(decoding)}");
     }
 
@@ -87,13 +87,13 @@ internal static class KvRequestParser
                 return new Problem(ProblemType.InvalidKey, $"The key is both in the path and in '{name}'. Give it once.");
             }
 
-            KeyDecoding keyDecoding = Decode(value, isBase64, into.KeyBuffer(value.Length), out int keyLength);
+            KeyDecodeResult keyDecoding = Decode(value, isBase64, into.KeyBuffer(value.Length), out int keyLength);
             return SetKey(keyDecoding, keyLength, $"'{name}'", into);
         }
 
         byte[] buffer = new byte[Math.Min(value.Length, HardLimits.MaxKeyBytes)];
-        KeyDecoding decoding = Decode(value, isBase64, buffer, out int length);
-        if (decoding != KeyDecoding.Done)
+        KeyDecodeResult decoding = Decode(value, isBase64, buffer, out int length);
+        if (decoding != KeyDecodeResult.Done)
         {
             return Invalid($"'{name}' {Reason(decoding)}");
         }
@@ -113,7 +113,7 @@ internal static class KvRequestParser
         }
     }
 
-    private static KeyDecoding Decode(ReadOnlySpan<char> value, bool isBase64, Span<byte> target, out int length) =>
+    private static KeyDecodeResult Decode(ReadOnlySpan<char> value, bool isBase64, Span<byte> target, out int length) =>
         isBase64 ? KeyCodec.DecodeBase64(value, target, out length) : KeyCodec.DecodePercent(value, plusIsSpace: true, target, out length);
 
     private static Problem? ParsePlain(KvParameters parameter, QueryReader query, KvRequest into)
@@ -152,10 +152,11 @@ internal static class KvRequestParser
                 return into.ProgressMs is not null ? null : Invalid("'progress' must be a whole number with ms, s, m or h.");
             case KvParameters.Ttl:
                 Problem? invalidTtl = TimeToLive.Parse(query.Value, ProblemType.InvalidParameter, out long ttlMs);
-                into.Lease = PutLease.WithTtl(ttlMs);
+                into.Lease = LeaseBinding.WithTtl(ttlMs);
                 return invalidTtl;
             case KvParameters.Lease:
-                into.Lease = PutLease.Of(long.TryParse(query.Value, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out long lease) ? lease : 0);
+                into.Lease = LeaseBinding.Of(
+                    long.TryParse(query.Value, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out long lease) ? lease : 0);
                 return lease != 0 ? null : Invalid("'lease' must be the id of a lease, a whole number other than 0.");
             default:
                 return ParseFlag(parameter, query, into);
@@ -216,10 +217,10 @@ internal static class KvRequestParser
             : null;
     }
 
-    private static string Reason(KeyDecoding decoding) => decoding switch
+    private static string Reason(KeyDecodeResult decoding) => decoding switch
     {
-        KeyDecoding.BadPercent => "has a % without two hexadecimal digits after it. Write a percent sign as %25.",
-        KeyDecoding.BadBase64 => "is not base64url: use letters, digits, - and _ (not + and /), with or without = at the end.",
+        KeyDecodeResult.BadPercent => "has a % without two hexadecimal digits after it. Write a percent sign as %25.",
+        KeyDecodeResult.BadBase64 => "is not base64url: use letters, digits, - and _ (not + and /), with or without = at the end.",
         _ => $"is longer than {HardLimits.MaxKeyBytes} bytes.",
     };
 

@@ -67,7 +67,7 @@ internal readonly record struct ListCursor(long Revision, ulong QueryDigest, Rea
         cursor = default;
         byte[] bytes = new byte[HeadBytes + MaxKeyBytes + ChecksumBytes];
         if (text.Length > MaxTextLength
-            || KeyCodec.DecodeBase64(text, bytes, out int length) != KeyDecoding.Done
+            || KeyCodec.DecodeBase64(text, bytes, out int length) != KeyDecodeResult.Done
             || length <= HeadBytes + ChecksumBytes
             || bytes[0] != Version
             || BinaryPrimitives.ReadUInt32LittleEndian(bytes.AsSpan(length - ChecksumBytes)) != Crc32C.Compute(bytes.AsSpan(0, length - ChecksumBytes)))

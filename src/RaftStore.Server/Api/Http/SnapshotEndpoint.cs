@@ -61,7 +61,7 @@ internal sealed class SnapshotEndpoint(NodeService host, BackupService backups, 
             rate.MinDataRate = SlowestRate;
         }
 
-        ClientSockets.SetStallTimeout(context, BackupService.StallTimeout);
+        ClientSocketOptions.SetStallTimeout(context, BackupService.StallTimeout);
         response.Headers.Connection = "close";
 
         PipeWriter writer = response.BodyWriter;

@@ -17,26 +17,26 @@ internal static class EtcdDatabase
 
         // The file header contains the page count, and the stream cannot seek. So a first pass only counts the pages.
         ArrayBufferWriter<byte> discarded = new();
-        BoltPages counted = new(discarded);
+        BoltPageWriter counted = new(discarded);
         foreach (long _ in Write(buckets, counted, pageCount: 0))
         {
             discarded.ResetWrittenCount();
             yield return 0;
         }
 
-        foreach (long written in Write(buckets, new BoltPages(target), counted.Count))
+        foreach (long written in Write(buckets, new BoltPageWriter(target), counted.Count))
         {
             yield return written;
         }
     }
 
-    private static IEnumerable<long> Write((string Name, IEnumerable<Row> Rows)[] buckets, BoltPages pages, long pageCount)
+    private static IEnumerable<long> Write((string Name, IEnumerable<Row> Rows)[] buckets, BoltPageWriter pages, long pageCount)
     {
         pages.WriteStart(pageCount);
-        BoltTree root = new(pages, BoltTree.Content.Buckets);
+        BoltTreeBuilder root = new(pages, BoltTreeBuilder.ElementKind.Buckets);
         foreach ((string name, IEnumerable<Row> rows) in buckets)
         {
-            BoltTree tree = new(pages, BoltTree.Content.Values);
+            BoltTreeBuilder tree = new(pages, BoltTreeBuilder.ElementKind.Values);
             foreach (Row row in rows)
             {
                 tree.Add(row.Key, row.Value);

@@ -10,7 +10,7 @@ namespace RaftStore.Server.Api.Http.Dashboard;
 /// Injected faults do not affect this route. Thread-safe.</summary>
 /// <remarks>The proxy has no permissions of its own. It passes on the caller's <c>Authorization</c> header. It presents this node's peer certificate
 /// only if clients need a certificate to connect at all. The member grants no permissions for that certificate.</remarks>
-internal sealed class MemberProxy(NodeService node, Permissions permissions, BodyReader bodies, CommonHeaders common, ServerSettings settings) : IDisposable
+internal sealed class MemberProxy(NodeService node, Authorizer permissions, BodyReader bodies, CommonHeaders common, ServerSettings settings) : IDisposable
 {
     private const string Prefix = "/ui/proxy/";
 

@@ -134,7 +134,7 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
         }
 
         ReadOutcome read = await store.ReadAsync(request.Call, new ReadConstraints(query.IsStale));
-        if (KvReads.SetStaleness(context.Response, read) is { } refused)
+        if (KvReadHandler.SetStaleness(context.Response, read) is { } refused)
         {
             return refused;
         }
@@ -169,7 +169,7 @@ internal sealed class LeaseEndpoints(KvService store, LeaseService leases, BodyR
         }
 
         ReadOutcome read = await store.ReadAsync(request.Call, new ReadConstraints(query.IsStale));
-        if (KvReads.SetStaleness(context.Response, read) is { } refused)
+        if (KvReadHandler.SetStaleness(context.Response, read) is { } refused)
         {
             return refused;
         }

@@ -82,7 +82,7 @@ internal sealed class LockEndpoints(LockService locks, BodyReader bodies, Common
         }
 
         ReadOutcome read = await locks.ReadAsync(request.Call, query.IsStale);
-        if (KvReads.SetStaleness(context.Response, read) is { } unread)
+        if (KvReadHandler.SetStaleness(context.Response, read) is { } unread)
         {
             return unread;
         }

@@ -55,10 +55,10 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
         }
         catch (RevisionCompactedException lost)
         {
-            problem = Outcomes.Of(lost);
+            problem = OutcomeMapper.Of(lost);
         }
 
         // An ordinary error would wrongly tell the client that nothing was written.
-        return problem is null || onlyReads ? problem : Outcomes.OfResult(outcome.Result.LimitTo(0));
+        return problem is null || onlyReads ? problem : OutcomeMapper.OfResult(outcome.Result.LimitTo(0));
     }
 }

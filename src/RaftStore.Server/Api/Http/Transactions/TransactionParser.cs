@@ -50,14 +50,14 @@ internal sealed class TransactionParser(bool isUtf8)
     private static long ParseLease(string? text) => long.TryParse(text, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out long id)
         ? id : throw Invalid("A lease is given by its id, a whole number in a string.");
 
-    private static PutLease LeaseOf(PutOperation put) => put switch
+    private static LeaseBinding LeaseOf(PutOperation put) => put switch
     {
         { Ttl: not null, Lease: not null } => throw Invalid("A put has either 'ttl' or 'lease', not both."),
         { Ttl: { } ttl } => TimeToLive.Parse(ttl, ProblemType.InvalidRequest, out long ttlMs) is { } problem
-            ? throw new InvalidTransactionException(problem) : PutLease.WithTtl(ttlMs),
+            ? throw new InvalidTransactionException(problem) : LeaseBinding.WithTtl(ttlMs),
         { Lease: { } lease } => ParseLease(lease) is not 0 and var id
-            ? PutLease.Of(id) : throw Invalid("A lease has an id other than 0. Leave out 'lease' for none."),
-        _ => PutLease.None,
+            ? LeaseBinding.Of(id) : throw Invalid("A lease has an id other than 0. Leave out 'lease' for none."),
+        _ => LeaseBinding.None,
     };
 
     private KvTransaction ToTransaction(TransactionRequest request) =>

@@ -1,0 +1,72 @@
+using System.Net.Sockets;
+using System.Security.Authentication;
+
+namespace RaftStore.Client;
+
+/// <summary>The result of one attempt: a response or an error. For an error, it also records whether the request may have been sent.</summary>
+internal readonly struct AttemptResult
+{
+    public AttemptResult(ApiResponse response)
+    {
+        Response = response;
+        MayHaveBeenSent = true;
+    }
+
+    public AttemptResult(Exception error, bool mayHaveBeenSent, bool timedOut)
+    {
+        Error = error;
+        MayHaveBeenSent = mayHaveBeenSent;
+        TimedOut = timedOut;
+    }
+
+    /// <summary>The node's response; null when the attempt failed.</summary>
+    public ApiResponse? Response { get; }
+
+    /// <summary>The connection's error; null if a node responded.</summary>
+    public Exception? Error { get; }
+
+    /// <summary>Whether bytes of the request may have reached the node.</summary>
+    public bool MayHaveBeenSent { get; }
+
+    /// <summary>Whether the attempt timed out on the client side.</summary>
+    public bool TimedOut { get; }
+
+    /// <summary>Describes the failure. In an error message, the text follows the endpoint's address.</summary>
+    public string Describe()
+    {
+        if (!MayHaveBeenSent)
+        {
+            return (Error as RaftStoreException)?.Message ?? TlsErrorOf(Error) ?? SocketErrorOf(Error) switch
+            {
+                SocketError.ConnectionRefused => "refused the connection",
+                SocketError.HostNotFound or SocketError.NoData or SocketError.TryAgain => "cannot be found (no such host name)",
+                SocketError.HostUnreachable or SocketError.NetworkUnreachable => "is unreachable",
+                { } other => $"could not be reached ({other})",
+                null => "could not be reached in time",
+            };
+        }
+
+        return TimedOut ? "did not respond in time" : "closed the connection before it responded";
+    }
+
+    private static string? TlsErrorOf(Exception? error) => error switch
+    {
+        not HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } => null,
+        { InnerException: AuthenticationException { Message: var why } } when why.Contains("certificate", StringComparison.OrdinalIgnoreCase) =>
+            $"sent a certificate that is not trusted here ({why.TrimEnd('.')})",
+        _ => "does not speak TLS; try http:// instead of https://",
+    };
+
+    private static SocketError? SocketErrorOf(Exception? error)
+    {
+        for (Exception? e = error; e is not null; e = e.InnerException)
+        {
+            if (e is SocketException socket)
+            {
+                return socket.SocketErrorCode;
+            }
+        }
+
+        return null;
+    }
+}

@@ -1,0 +1,93 @@
+using RaftStore.Node;
+
+namespace RaftStore.Cluster.Faults;
+
+/// <summary>Runs actions after a delay, on its own thread. Actions that are due at the same time run in the order in which they were
+/// added.</summary>
+internal sealed class DelayedActionQueue : IDisposable
+{
+    /// <summary>The capacity in bytes. A full delay line drops new actions, as a full network buffer drops packets.</summary>
+    public const long MaxBytes = 64 << 20;
+
+    private readonly object _gate = new();
+    private readonly PriorityQueue<(Action Happen, int Bytes), (long DueMs, long Number)> _waiting = new();
+    private readonly Thread _thread;
+    private long _added;
+    private long _bytes;
+    private bool _isStopped;
+
+    public DelayedActionQueue()
+    {
+        _thread = new Thread(Run) { IsBackground = true, Name = "raftstore-delays" };
+        _thread.Start();
+    }
+
+    /// <summary>Schedules an action.</summary>
+    /// <param name="delayMs">The delay in milliseconds.</param>
+    /// <param name="bytes">The memory that the action holds while it waits.</param>
+    /// <param name="happen">The action; it must not block.</param>
+    /// <returns>False if the delay line is full.</returns>
+    public bool TryAdd(int delayMs, int bytes, Action happen)
+    {
+        lock (_gate)
+        {
+            if (_isStopped || _bytes + bytes > MaxBytes)
+            {
+                return false;
+            }
+
+            _bytes += bytes;
+            _waiting.Enqueue((happen, bytes), (NodeClock.SystemMs + delayMs, _added++));
+            Monitor.Pulse(_gate);
+            return true;
+        }
+    }
+
+    /// <summary>Ends the thread. Waiting actions never run.</summary>
+    public void Dispose()
+    {
+        lock (_gate)
+        {
+            _isStopped = true;
+            Monitor.Pulse(_gate);
+        }
+
+        _thread.Join();
+    }
+
+    private void Run()
+    {
+        while (Take() is { } happen)
+        {
+            happen();
+        }
+    }
+
+    private Action? Take()
+    {
+        lock (_gate)
+        {
+            while (!_isStopped)
+            {
+                if (!_waiting.TryPeek(out (Action Happen, int Bytes) next, out (long DueMs, long Number) at))
+                {
+                    Monitor.Wait(_gate);
+                    continue;
+                }
+
+                long leftMs = at.DueMs - NodeClock.SystemMs;
+                if (leftMs > 0)
+                {
+                    Monitor.Wait(_gate, (int)leftMs);
+                    continue;
+                }
+
+                _waiting.Dequeue();
+                _bytes -= next.Bytes;
+                return next.Happen;
+            }
+
+            return null;
+        }
+    }
+}

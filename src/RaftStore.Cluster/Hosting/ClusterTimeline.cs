@@ -1,0 +1,57 @@
+namespace RaftStore.Cluster.Hosting;
+
+/// <summary>An election or a membership change, as this node saw it.</summary>
+/// <param name="Kind">One of the names in <c>docs/http-api.md</c>.</param>
+/// <param name="Member">The member that the event is about.</param>
+/// <param name="Name">The member's name.</param>
+internal sealed record TimelineEvent(string Kind, long Term, NodeId Member, string Name, string? Reason = null)
+{
+    public DateTimeOffset Time { get; } = DateTimeOffset.UtcNow;
+
+    /// <summary>The time as <see cref="Environment.TickCount64"/>.</summary>
+    public long TickMs { get; } = Environment.TickCount64;
+}
+
+/// <summary>The latest elections and membership changes since this node started. One thread at a time writes; any thread may read.</summary>
+internal sealed class ClusterTimeline
+{
+    /// <summary>Enough for several rolling restarts of a large cluster, in about 25 KiB.</summary>
+    internal const int MaxEvents = 256;
+
+    private TimelineEvent[] _events = [];
+    private TimelineEvent? _leader;
+
+    /// <summary>The events, oldest first.</summary>
+    public IReadOnlyList<TimelineEvent> Events => Volatile.Read(ref _events);
+
+    public void Add(TimelineEvent added) => Volatile.Write(ref _events, [.. _events.TakeLast(MaxEvents - 1), added]);
+
+    /// <summary>Records that this node has found a leader. If the term is unchanged, the event says that the leader was regained.</summary>
+    public void LeaderFound(long term, NodeId leader, string name) =>
+        Add(_leader = new TimelineEvent(_leader?.Term == term ? "leader-regained" : "leader-elected", term, leader, name));
+
+    /// <summary>Records that this node has lost its last known leader.</summary>
+    public void LeaderLost()
+    {
+        if (_leader is { } lost)
+        {
+            Add(new TimelineEvent("leader-lost", lost.Term, lost.Member, lost.Name));
+        }
+    }
+
+    /// <summary>Records the differences between two configurations, which may be several changes apart.</summary>
+    public void MembersChanged(long term, Configuration before, Configuration now)
+    {
+        AddEach("member-added", now.Members.Where(member => !before.IsMember(member.Id)));
+        AddEach("member-promoted", now.Voters.Where(member => !before.IsVoter(member.Id)));
+        AddEach("member-removed", before.Members.Where(member => !now.IsMember(member.Id)));
+
+        void AddEach(string kind, IEnumerable<Member> members)
+        {
+            foreach (Member member in members)
+            {
+                Add(new TimelineEvent(kind, term, member.Id, member.Name));
+            }
+        }
+    }
+}

@@ -1,0 +1,39 @@
+using System.Security.Cryptography.X509Certificates;
+
+namespace RaftStore.Cluster.Tls;
+
+/// <summary>Notifies open connections when the remote certificate's CA is no longer trusted. Thread-safe.</summary>
+/// <param name="grace">How long such connections stay open. This gives an operator time to replace the files on every node.</param>
+internal sealed class CaTrustMonitor(TimeSpan grace)
+{
+    private readonly Lock _gate = new();
+
+    /// <summary>One token source per trusted CA, keyed by public key. The public key stays the same when the CA's certificate is renewed.</summary>
+    private Dictionary<string, CancellationTokenSource> _ends = [];
+
+    /// <summary>Replaces the set of trusted CAs.</summary>
+    public void Replace(X509Certificate2Collection? authorities)
+    {
+        lock (_gate)
+        {
+            Dictionary<string, CancellationTokenSource> old = _ends;
+            _ends = (authorities ?? []).Select(authority => authority.GetPublicKeyString()).Distinct()
+                .ToDictionary(key => key, key => old.GetValueOrDefault(key) ?? new CancellationTokenSource());
+            foreach (CancellationTokenSource removed in old.Values.Except(_ends.Values))
+            {
+                removed.CancelAfter(grace);
+            }
+        }
+    }
+
+    /// <summary>A token that is cancelled when connections with this chain must close. For an untrusted CA, the token is already cancelled.</summary>
+    public CancellationToken EndOf(X509Chain? chain)
+    {
+        lock (_gate)
+        {
+            return chain is not null && TrustAnchors.AnchorOf(chain) is { } anchor
+                && _ends.TryGetValue(anchor.GetPublicKeyString(), out CancellationTokenSource? end)
+                ? end.Token : new CancellationToken(canceled: true);
+        }
+    }
+}

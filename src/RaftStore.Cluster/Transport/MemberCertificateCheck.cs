@@ -1,0 +1,80 @@
+using System.Net.Sockets;
+using RaftStore.Node.Messages;
+
+namespace RaftStore.Cluster.Transport;
+
+/// <summary>Checks that a certificate belongs to a member. This node's own member list is not enough, because the leader may have joined while this node was
+/// down. So the check also asks the known members for their member lists. Thread-safe; calls block.</summary>
+internal sealed class MemberCertificateCheck(PeerTransport transport, PeerSockets sockets, PeerLimits limits)
+{
+    /// <summary>The maximum response size. The limit fits <see cref="ConfigurationCodec.MaxMembers"/> members with the longest names and addresses.</summary>
+    public const int MaxResponseBytes = 4 << 20;
+
+    private readonly Lock _asking = new();
+    private volatile Configuration[] _heard = [];
+    private long _nextRoundMs;
+
+    /// <summary>Looks up the sender of a handshake request in this node's member lists; null if no member has that id and name.</summary>
+    public Member? FindKnown(HandshakeRequest request) => Find(request, transport.Members) ?? Find(request, transport.Newest);
+
+    /// <summary>Whether an unknown sender is accepted as a member. Always true without TLS, because a sender could claim any name anyway.</summary>
+    public bool Admits(PeerSocket socket, HandshakeRequest request)
+    {
+        if (sockets.Credentials is null || sockets.TrustedNames.Any(socket.HasName))
+        {
+            return true;
+        }
+
+        // All waiting connections share one round of probes, so unknown nodes can neither trigger extra probes nor lock out a member.
+        if (_asking.TryEnter(limits.ConnectTimeoutMs))
+        {
+            try
+            {
+                AskAllIfDue();
+            }
+            finally
+            {
+                _asking.Exit();
+            }
+        }
+
+        Configuration[] lists = _heard;
+        return !lists.Any(list => list.WasRemoved(new NodeId(request.SenderId)))
+            && lists.Any(list => Find(request, list) is { } member && socket.IsOf(member.Name, member.PeerAddress));
+    }
+
+    private static Member? Find(HandshakeRequest request, Configuration list) =>
+        list.Find(new NodeId(request.SenderId)) is { } member && member.Name == request.SenderName ? member : null;
+
+    private void AskAllIfDue()
+    {
+        if (Environment.TickCount64 >= _nextRoundMs)
+        {
+            IEnumerable<Member> others = transport.Newest.Members.Where(member => member.Id != transport.Self.Id);
+            _heard = [.. others.SelectMany(member => transport.AddressesOf(member).Select(address => Ask(member, address)).OfType<Configuration>().Take(1))];
+
+            // Cache the responses, so that a member whose handshake timed out can reconnect in time.
+            _nextRoundMs = Environment.TickCount64 + (2 * limits.RedialMaxMs);
+        }
+    }
+
+    /// <returns>Null if the member does not respond at the address.</returns>
+    private Configuration? Ask(Member member, string address)
+    {
+        PeerIdentity self = transport.Self;
+        HandshakeRequest request = HandshakeRules.CreateRequest(self, member, default) with { Channel = HandshakeChannel.Probe };
+        try
+        {
+            using PeerSocket socket = sockets.Connect(address, limits.ConnectTimeoutMs);
+            socket.CheckIsOf(member.Name, member.PeerAddress);
+            socket.SendAll(HandshakeFrames.Encode(request), limits.ConnectTimeoutMs);
+            HandshakeResponse response = HandshakeFrames.ReadResponse(socket, limits.ConnectTimeoutMs, MaxResponseBytes);
+            HandshakeRules.CheckResponse(response, request);
+            return ConfigurationCodec.TryDecode(response.Members);
+        }
+        catch (Exception e) when (e is SocketException or HandshakeException or FormatException or ObjectDisposedException)
+        {
+            return null;
+        }
+    }
+}

@@ -1,0 +1,38 @@
+using System.Net.Sockets;
+
+namespace RaftStore.Cluster.Transport;
+
+/// <summary>The result of probing an address.</summary>
+/// <param name="Node">The node that responded; null if no compatible node responded.</param>
+/// <param name="Error">Why <paramref name="Node"/> is null; otherwise empty.</param>
+internal readonly record struct PeerProbeResult(PeerInfo? Node, string Error)
+{
+    /// <summary>Probes an address. Returns after about <paramref name="timeoutMs"/>, even if the resolver hangs.</summary>
+    public static async Task<PeerProbeResult> AskAsync(PeerIdentity asker, string address, int timeoutMs, PeerSockets sockets)
+    {
+        // The probe blocks, so it gets its own thread and leaves the thread pool free for requests.
+        Task<PeerProbeResult> asking = Task.Factory.StartNew(() => Ask(asker, address, timeoutMs, sockets), CancellationToken.None,
+            TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        try
+        {
+            return await asking.WaitAsync(TimeSpan.FromMilliseconds(timeoutMs + 200));
+        }
+        catch (TimeoutException)
+        {
+            return new PeerProbeResult(null, $"no response within {timeoutMs} ms");
+        }
+    }
+
+    /// <summary>Probes an address, and blocks.</summary>
+    public static PeerProbeResult Ask(PeerIdentity asker, string address, int timeoutMs, PeerSockets sockets)
+    {
+        try
+        {
+            return new PeerProbeResult(ProbeClient.Ask(asker, address, timeoutMs, sockets), "");
+        }
+        catch (Exception e) when (e is SocketException or HandshakeException or FormatException or ObjectDisposedException)
+        {
+            return new PeerProbeResult(null, e.Message);
+        }
+    }
+}

@@ -1,0 +1,63 @@
+using RaftStore.Kv.Mvcc;
+
+namespace RaftStore.Kv.Commands;
+
+/// <summary>Limits the range items returned inline in a result. Results must stay small, because every node computes them and may forward or store them. For a
+/// larger range, the result holds only the query (<see cref="KvResult.Deferred"/>), and the responding node runs that query on its own history.</summary>
+/// <param name="Keys">Maximum number of live keys to scan.</param>
+/// <param name="Bytes">How many bytes the items may take in the result.</param>
+internal record struct InlineItemBudget(long Keys, long Bytes)
+{
+    /// <summary>The default budget. Reading this much takes under a millisecond, and the items are small enough to keep in a queued response.</summary>
+    internal static readonly InlineItemBudget Default = new(1000, 64 << 10);
+
+    /// <summary>The budget before rules version 3. Older rules never defer a read; they reject a range that is too large.</summary>
+    internal static readonly InlineItemBudget Unlimited = new(long.MaxValue, long.MaxValue);
+
+    /// <summary>Reads a range and charges its cost to the budget. Whether the read is deferred depends only on the replicated state.</summary>
+    /// <param name="asOf">The present state.</param>
+    /// <param name="last">The last change in that state. A deferred read refers to this change.</param>
+    /// <returns>The result; see <see cref="ReadRangeCommand"/> for its fields.</returns>
+    internal KvResult Read(VersionStore store, in RangeQuery query, ChangeId asOf, ChangeId last)
+    {
+        long revision = last.Revision;
+        RangeCursor cursor = new(store, query, asOf);
+        bool isUnlimited = this == Unlimited;
+
+        // The cost of reading an older revision is not known in advance.
+        long count = query.Revision == 0 || isUnlimited ? cursor.Count() : long.MaxValue;
+        bool isInOrder = query is { Order: ItemOrder.Key, Created: (0, 0), Modified: (0, 0), Revision: 0 };
+        long keys = isInOrder && query.CountOnly ? 0 : isInOrder && query.Limit > 0 ? Math.Min(count, query.Limit + 1L) : count;
+        if (!isUnlimited && !TryTake(keys, cursor))
+        {
+            ChangeId then = query.Revision == 0 ? last : ChangeId.EndOf(query.Revision);
+            return new KvResult(KvStatus.Done, revision, 0, 0, null) { Deferred = query with { Revision = then.Revision, LastOrdinal = then.Ordinal } };
+        }
+
+        List<KvResult> items = [];
+        cursor.Visit((in KvItemSpan item) =>
+        {
+            items.Add(new KvResult(KvStatus.Done, revision, 0, 0, item.ToItem()));
+            return true;
+        });
+        return new KvResult(KvStatus.Done, revision, cursor.More ? 1 : 0, count, null) { Parts = items };
+    }
+
+    private bool TryTake(long keys, RangeCursor cursor)
+    {
+        if (keys > Keys)
+        {
+            return false;
+        }
+
+        Keys -= keys;
+        long bytes = cursor.MeasureSorting() is var sorting && sorting > Bytes ? sorting : Math.Max(sorting, cursor.MeasureResult(Bytes));
+        if (bytes > Bytes)
+        {
+            return false;
+        }
+
+        Bytes -= bytes;
+        return true;
+    }
+}

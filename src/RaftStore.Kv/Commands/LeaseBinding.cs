@@ -1,0 +1,103 @@
+using RaftStore.Kv.Auth;
+using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.State;
+using RaftStore.Kv.Tables;
+
+namespace RaftStore.Kv.Commands;
+
+/// <summary>The lease that a put attaches its key to: none, the key's current lease, an existing lease, or a new lease for this key alone.</summary>
+public readonly record struct LeaseBinding
+{
+    /// <summary>No lease. The key is detached from its current lease, if any.</summary>
+    public static readonly LeaseBinding None;
+
+    /// <summary>The key's current lease.</summary>
+    public static readonly LeaseBinding Kept = new(LeaseBindingKind.Kept, 0);
+
+    private LeaseBinding(LeaseBindingKind kind, long number)
+    {
+        Kind = kind;
+        Number = number;
+    }
+
+    internal LeaseBindingKind Kind { get; }
+
+    /// <summary>The lease's id, or the time to live of a new lease in milliseconds.</summary>
+    internal long Number { get; }
+
+    internal bool IsNew => Kind == LeaseBindingKind.New;
+
+    internal int EncodedBytes => Kind == LeaseBindingKind.None ? 0 : sizeof(long);
+
+    /// <summary>True if a command may contain this value.</summary>
+    internal bool IsWellFormed => Kind switch
+    {
+        LeaseBindingKind.Existing => Number != 0,
+        LeaseBindingKind.New => KvLease.IsTtl(Number),
+        _ => Number == 0,
+    };
+
+    /// <summary>The existing lease with that id, which must not be 0.</summary>
+    public static LeaseBinding Of(long id) => new(LeaseBindingKind.Existing, id);
+
+    /// <summary>A new lease that expires this many milliseconds after the put. The lease is removed when the key is deleted or put again.</summary>
+    public static LeaseBinding WithTtl(long ttlMs) => new(LeaseBindingKind.New, ttlMs);
+
+    internal static LeaseBinding Read(LeaseBindingKind kind, long number) => new(kind, number);
+
+    /// <summary>True if the key moves to an existing lease.</summary>
+    internal bool IsMove(KeyLookupResult was) => Kind == LeaseBindingKind.Existing && was.Live?.Stamp.Lease != Number;
+
+    /// <summary>Whether the caller may attach a key to this lease. This requires permission to renew the lease. Renewing needs write access to all attached
+    /// keys, so an unauthorized caller could otherwise block renewals by attaching its own key.</summary>
+    internal bool IsAllowed(AccountPermissions permissions, KvState state) =>
+        Kind != LeaseBindingKind.Existing || state.MayControlLease(Number, permissions);
+
+    /// <summary>Whether the key can have this lease.</summary>
+    /// <returns>The reason to refuse the put, or <see cref="KvStatus.Done"/>.</returns>
+    internal KvStatus Check(KvState state, KeyLookupResult was)
+    {
+        if (!IsMove(was))
+        {
+            return Kind == LeaseBindingKind.Kept && !was.IsLive ? KvStatus.KeyNotFound : KvStatus.Done;
+        }
+
+        return state.Leases.Find(Number) switch
+        {
+            null or { IsSingleKey: true } => KvStatus.LeaseNotFound,
+            { KeySet.Count: >= KvLease.MaxKeys } when state.Rules < RulesVersion.V3 => KvStatus.LeaseFull,
+            _ => KvStatus.Done,
+        };
+    }
+
+    /// <summary>How many leases the put adds to the account: 0 or 1. A key's new single-key lease replaces its old one.</summary>
+    /// <param name="leases">All leases.</param>
+    /// <param name="account">The account that puts the key.</param>
+    /// <param name="was">The key's state before the put.</param>
+    internal int More(LeaseTable leases, long account, KeyLookupResult was) =>
+        IsNew && !(leases.Find(was.Live?.Stamp.Lease ?? 0) is { IsSingleKey: true } old && old.Owner == account) ? 1 : 0;
+
+    /// <summary>Returns the id of the key's lease after the put, or 0 for none. Creates the lease if the put asks for a new one.</summary>
+    internal long Take(KvState state, KeyLookupResult was) => Kind switch
+    {
+        LeaseBindingKind.New => GrantLeaseCommand.Grant(state, id: 0, Number, isSingleKey: true).Id,
+        LeaseBindingKind.Kept => was.Newest!.Value.Stamp.Lease,
+        _ => Number,
+    };
+}
+
+/// <summary>How a put command specifies its key's lease.</summary>
+internal enum LeaseBindingKind
+{
+    /// <summary>No lease.</summary>
+    None = 0,
+
+    /// <summary>An existing lease.</summary>
+    Existing = 1,
+
+    /// <summary>A new lease for this key alone.</summary>
+    New = 2,
+
+    /// <summary>The key keeps its current lease (etcd's <c>ignore_lease</c>).</summary>
+    Kept = 3,
+}

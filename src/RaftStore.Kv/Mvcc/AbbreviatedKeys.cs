@@ -1,0 +1,87 @@
+using System.Runtime.CompilerServices;
+using RaftStore.Kv.Memory;
+
+namespace RaftStore.Kv.Mvcc;
+
+/// <summary>Abbreviated keys for one index node. The common prefix is stored once. The next four bytes of each key are the key's "head" (Graefe and Larson,
+/// "B-tree indexes and CPU caches", ICDE 2001). Reading a whole key costs a cache miss, so a search compares the heads first.</summary>
+internal struct AbbreviatedKeys()
+{
+    private byte[] _prefix = [];
+    private int _count;
+    private HeadArray _heads;
+
+    /// <summary>True if all heads begin with the same two bytes, so the prefix could be longer.</summary>
+    internal readonly bool IsPrefixTooShort => (_heads[0] ^ _heads[_count - 1]) <= ushort.MaxValue;
+
+    /// <summary>The entries that need a full comparison with the key. Earlier entries are smaller than the key, and later entries are larger.</summary>
+    internal readonly (int Start, int End) Narrow(ReadOnlySpan<byte> key)
+    {
+        if (!key.StartsWith(_prefix))
+        {
+            return key.SequenceCompareTo(_prefix) < 0 ? (0, 0) : (_count, _count);
+        }
+
+        uint head = HeadOf(key);
+        ReadOnlySpan<uint> heads = _heads[.._count];
+        int start = heads.IndexOfAnyInRange(head, uint.MaxValue) is >= 0 and int notSmaller ? notSmaller : _count;
+        return (start, heads[start..].IndexOfAnyExcept(head) is >= 0 and int equal ? start + equal : _count);
+    }
+
+    internal readonly void PrefetchPrefix() => NativeSegment.Prefetch(_prefix, 1);
+
+    /// <summary>False if the entry at this position certainly has a different key.</summary>
+    internal readonly bool MayEqual(int position, ReadOnlySpan<byte> key) => key.Length >= _prefix.Length && _heads[position] == HeadOf(key);
+
+    /// <summary>Clears the entries, and sets the prefix for keys from <paramref name="first"/> to <paramref name="last"/>.</summary>
+    internal void Reset(ReadOnlySpan<byte> first, ReadOnlySpan<byte> last)
+    {
+        ReadOnlySpan<byte> prefix = first[..first.CommonPrefixLength(last)];
+        (_prefix, _count) = (prefix.SequenceEqual(_prefix) ? _prefix : prefix.ToArray(), 0);
+    }
+
+    /// <summary>Adds an entry; false if its key lacks the prefix.</summary>
+    internal bool TryInsert(int position, ReadOnlySpan<byte> key)
+    {
+        if (!key.StartsWith(_prefix))
+        {
+            return false;
+        }
+
+        _heads[position.._count].CopyTo(_heads[(position + 1)..]);
+        _heads[position] = HeadOf(key);
+        _count++;
+        return true;
+    }
+
+    /// <summary>Moves the entries at and after a position into an empty node.</summary>
+    internal void Split(int position, ref AbbreviatedKeys right)
+    {
+        _heads[position.._count].CopyTo(right._heads);
+        (right._prefix, right._count, _count) = (_prefix, _count - position, position);
+    }
+
+    internal void Remove(int position) => _heads[(position + 1).._count--].CopyTo(_heads[position..]);
+
+    private readonly uint HeadOf(ReadOnlySpan<byte> key)
+    {
+        ReadOnlySpan<byte> rest = key[_prefix.Length..];
+        if (BinaryPrimitives.TryReadUInt32BigEndian(rest, out uint head))
+        {
+            return head;
+        }
+
+        for (int i = 0; i < rest.Length; i++)
+        {
+            head |= (uint)rest[i] << (24 - (8 * i));
+        }
+
+        return head;
+    }
+
+    [InlineArray(IndexNode.Capacity)]
+    private struct HeadArray
+    {
+        private uint _first;
+    }
+}

@@ -1,0 +1,17 @@
+namespace RaftStore.Kv.Tables;
+
+/// <summary>One kind of replicated data other than keys, with its own hash and its own section in snapshots. <see cref="TableSet"/> lists all tables. Apply
+/// thread only.</summary>
+internal abstract class StateTable
+{
+    /// <summary>The size of the table's records in a snapshot, including <see cref="TableView.RecordHeaderBytes"/> per record. This size counts towards the
+    /// quota. Every put reads the size, so a table maintains it incrementally.</summary>
+    internal abstract long StoredBytes { get; }
+
+    /// <summary>An immutable view of the table. The same object is returned until the table changes.</summary>
+    internal abstract TableView Freeze();
+
+    /// <summary>Restores one record from a snapshot, in the order of <see cref="TableView.Records"/>.</summary>
+    /// <returns>False if the record is invalid for this table.</returns>
+    internal abstract bool TryRestore(ReadOnlySpan<byte> record);
+}

@@ -1,0 +1,82 @@
+using System.Net;
+using System.Security.Cryptography;
+using RaftStore.Node.Bootstrap;
+using RaftStore.Storage.Snapshots;
+
+namespace RaftStore.Node.Recovery;
+
+/// <summary>A new one-member cluster with the state of another cluster. The state comes from a backup, or from a surviving node after quorum loss.</summary>
+/// <remarks>The cluster gets a new id, so it rejects all members and files of the old cluster. <see cref="RevisionBump"/> chooses the first revision. All
+/// earlier revisions are compacted, so clients that hold an old revision must read the store again.</remarks>
+/// <param name="Cluster">The new cluster's id.</param>
+/// <param name="Name">The name of its only member.</param>
+/// <param name="PeerAddress">The only member's peer address, host:port.</param>
+/// <param name="Index">The index of the new cluster's snapshot.</param>
+/// <param name="Revision">The new cluster's first revision.</param>
+public sealed record RestoredCluster(ClusterId Cluster, string Name, string PeerAddress, long Index, long Revision)
+{
+    /// <summary>The help for <c>--bump-revision</c>.</summary>
+    public const string BumpHelp = "Raise the revision by exactly N. Default: above every revision of the old cluster and of earlier restores, "
+        + "which needs a correct clock.";
+
+    /// <summary>The only member's id. Ids must not be reused within a cluster, but this cluster is new.</summary>
+    private static readonly NodeId OnlyMember = new(1);
+
+    /// <summary>The command line that starts the member. A note about TLS is appended unless the member uses a loopback address.</summary>
+    /// <param name="path">The member's data directory.</param>
+    public string StartCommand(string path)
+    {
+        int colon = PeerAddress.LastIndexOf(':');
+        string host = PeerAddress[..colon];
+        string start = $"raftstore --name {Name} --data {path} --peer-listen";
+        return host == "localhost" || (IPAddress.TryParse(host, out IPAddress? address) && IPAddress.IsLoopback(address))
+            ? $"{start} {PeerAddress}"
+            : $"{start} {(host.StartsWith('[') ? "[::]" : "0.0.0.0")}{PeerAddress[colon..]} --peer-advertise {PeerAddress} --insecure\n"
+                + "If the cluster uses certificates between its nodes, give the --peer-tls flags in place of --insecure.";
+    }
+
+    /// <summary>Plans a new cluster with a random id.</summary>
+    /// <param name="last">The old cluster's last known index and revision.</param>
+    /// <param name="unixTimeMs">The wall clock.</param>
+    /// <param name="bump">How far to raise the index and the revision, at least 0; null to let <see cref="RevisionBump"/> choose.</param>
+    /// <returns>Null if the revision would be too high.</returns>
+    public static RestoredCluster? Create(string name, string peerAddress, (long Index, long Revision) last, long unixTimeMs, long? bump = null)
+    {
+        Span<byte> bytes = stackalloc byte[sizeof(ulong)];
+        RandomNumberGenerator.Fill(bytes);
+        return RevisionBump.Above(last.Index, unixTimeMs, bump) is { } index && RevisionBump.Above(last.Revision, unixTimeMs, bump) is { } revision
+            ? new RestoredCluster(new ClusterId(Math.Max(1, BitConverter.ToUInt64(bytes))), name, peerAddress, index, revision)
+            : null;
+    }
+
+    /// <summary>Creates the member's data directory with a snapshot of the state, an empty log and the identity. The identity is written last, so that a node
+    /// refuses to start from an unfinished directory.</summary>
+    /// <param name="path">An empty directory, or a path that does not exist.</param>
+    /// <param name="store">The state. This method raises its revision; do not use the store afterwards.</param>
+    /// <param name="term">The term of the last entry applied to the store.</param>
+    /// <exception cref="DataDirectoryException">The directory is not empty.</exception>
+    /// <exception cref="StorageIoException">The disk is full or failed. The unfinished directory must be removed; no node starts from it.</exception>
+    public void Write(IFileSystem files, string path, KvStore store, long term)
+    {
+        using DataDirectory directory = DataDirectory.Open(files, path);
+        if (directory.Identity is { } owner)
+        {
+            throw new DataDirectoryException(path, -1, $"the directory is not empty: it belongs to node {owner.Name} of cluster {owner.Cluster}");
+        }
+
+        store.Fork(Index, Revision);
+        using KvReader reader = store.Current.OpenReader(ReaderKind.Node);
+        KvView view = reader.View;
+        Configuration members = InitialCluster.Create([(Name, PeerAddress)]);
+        Invariant.Check(members.IsVoter(OnlyMember), $"the only member of a new cluster got an id other than {OnlyMember}");
+        SnapshotStore snapshots = SnapshotStore.Open(files, directory.SnapshotPath, Cluster);
+        SnapshotMetadata metadata = new(new EntryId(view.AppliedIndex, Math.Max(1, term)), view.ClusterTimeMs, members, LengthBytes: 0);
+        using (SnapshotFileWriter writer = snapshots.Create(metadata))
+        {
+            reader.WriteSnapshot(writer);
+            writer.Commit();
+        }
+
+        directory.WriteIdentity(new NodeIdentity(Cluster, OnlyMember, Name, BootstrapPhase.Formed, members));
+    }
+}

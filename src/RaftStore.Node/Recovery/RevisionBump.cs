@@ -1,0 +1,39 @@
+namespace RaftStore.Node.Recovery;
+
+/// <summary>Chooses the revision at which a store continues after a restore, a recovery or an import. Clients may still hold revisions, fencing tokens and
+/// lease ids from the abandoned history, so these numbers must never be reused.</summary>
+/// <remarks>The old history may have continued after the backup, and the same backup may have been restored before. This node has no record of either case, so
+/// the revision is derived from the wall clock. A later fork starts above all revisions of an earlier fork, unless the earlier fork averaged
+/// <see cref="RevisionsPerMs"/> revisions per millisecond or more.</remarks>
+public static class RevisionBump
+{
+    /// <summary>The error message for a revision that is too high.</summary>
+    public const string TooHigh = "The revision would come too close to 2^53, the highest number that many JSON readers can hold.";
+
+    /// <summary>The largest bump that an operator may request. It leaves headroom below <see cref="BumpRevisionCommand.MaxRevision"/> for later
+    /// restores.</summary>
+    public const long MaxRequested = 1L << 50;
+
+    /// <summary>The minimum clock-based revision, in case the clock was never set. The value equals one week of revisions at 1,600 writes per second.</summary>
+    private const long MinClock = 1_000_000_000;
+
+    /// <summary>The revisions per millisecond of wall-clock time. At this rate, revisions stay below 10^14 until 2040. Some etcd clients use Lua 5.1, which
+    /// prints larger numbers with an exponent.</summary>
+    private const long RevisionsPerMs = 200;
+
+    /// <summary>The start of 2025, in Unix milliseconds.</summary>
+    private const long EpochMs = 1_735_689_600_000;
+
+    /// <summary>Returns a revision or log index that the old history cannot have reached.</summary>
+    /// <param name="last">The old history's last known revision or log index; at least 0.</param>
+    /// <param name="unixTimeMs">The wall clock.</param>
+    /// <param name="bump">How far to advance, at least 0; null to derive the amount from the clock.</param>
+    /// <returns>Null if the result would exceed <see cref="BumpRevisionCommand.MaxRevision"/>, or the bump exceeds <see cref="MaxRequested"/>.</returns>
+    public static long? Above(long last, long unixTimeMs, long? bump = null)
+    {
+        // Even if the old revision is ahead of the clock, each fork must start at a different revision.
+        long clock = Math.Max(MinClock, (unixTimeMs - EpochMs) * RevisionsPerMs);
+        Int128 above = bump is null && clock > Math.Max(last, MinClock) ? clock : (Int128)last + (bump ?? clock);
+        return above > BumpRevisionCommand.MaxRevision || bump > MaxRequested ? null : (long)above;
+    }
+}

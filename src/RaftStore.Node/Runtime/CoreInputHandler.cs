@@ -1,0 +1,71 @@
+using RaftStore.Node.Loop;
+
+namespace RaftStore.Node.Runtime;
+
+/// <summary>Feeds the Raft core with ticks, log completions, and the messages that need a disk space check. All other messages reach the core directly from
+/// <see cref="InputRouter"/>. Event loop only.</summary>
+internal sealed class CoreInputHandler(LoopContext context, LogState log, HeldMessages held) : LoopComponent
+{
+    private readonly RaftNode _core = context.Core;
+
+    /// <summary>True if this follower's backlog of unapplied entries is over the limit and includes committed entries. If no entry in the backlog is committed,
+    /// the follower must accept more entries, or it might never apply anything.</summary>
+    private bool HasTooMuchToApply => _core.UnappliedBytes > context.Options.Raft.MaxUnappliedBytes && _core.CommitIndex > _core.AppliedIndex;
+
+    public override void Register(InputRouter inputs)
+    {
+        inputs.Add<AppendEntries>(Handle);
+        inputs.Add<LogCompletionInput>(Handle);
+        inputs.Add<PeerConnectionChange>(Handle);
+        inputs.Add<LogFetchResponse>(_core.LogFetched);
+        inputs.Add<InstallSnapshotResponse>(_core.Step);
+        inputs.Add<MemoryReport>(report => context.IsLowOnMemory = report.IsLow);
+    }
+
+    public override void Tick()
+    {
+        log.RefreshSpace();
+        _core.Capacity = new Capacity(log.HasSpace, !context.IsLowOnMemory);
+        _core.Tick(context.NowMs);
+    }
+
+    private void Handle(AppendEntries append)
+    {
+        if (append.Batches.IsEmpty)
+        {
+            _core.Step(append);
+            return;
+        }
+
+        int count = HasTooMuchToApply ? 0 : log.CountThatFits(append.Batches);
+        if (count == 0)
+        {
+            // Drop the entries: the remaining disk space is reserved for votes, or too many entries are unapplied. The leader keeps probing.
+            context.Counters.AppendsDropped++;
+            return;
+        }
+
+        // Accepting a prefix is safe: the leader could have sent only these batches, and will resend the rest.
+        _core.Step(count == append.Batches.Length ? append : append with { Batches = append.Batches[..count] });
+    }
+
+    private void Handle(LogCompletionInput finished)
+    {
+        if (finished.Completion.SyncMicroseconds > 0)
+        {
+            context.Options.Observer?.LogSynced(TimeSpan.FromMicroseconds(finished.Completion.SyncMicroseconds));
+        }
+
+        log.Finished(finished.Completion, _core);
+        held.Persisted(finished.Completion.Token, _core.Term);
+    }
+
+    private void Handle(PeerConnectionChange change)
+    {
+        if (change.Channel == PeerChannel.Bulk)
+        {
+            // Report the peer as unreachable even on a reconnect, because messages sent during the disconnection are lost.
+            _core.PeerUnreachable(change.Peer);
+        }
+    }
+}

@@ -1,0 +1,88 @@
+using System.Diagnostics;
+using System.Globalization;
+
+namespace RaftStore.Node.Threads;
+
+/// <summary>Samples the number of idle cores. It reports to <see cref="IProcessTuning"/> four times a second, and to <see cref="InlinePolicy"/> once a
+/// second.</summary>
+internal sealed class IdleCoreSampler : IDisposable
+{
+    private const int IntervalMs = 250;
+
+    private const int SamplesPerUpdate = 4;
+
+    /// <summary>Ticks per second in <c>/proc/stat</c>.</summary>
+    private const double TicksPerSecond = 100;
+
+    private readonly InlinePolicy _policy;
+    private readonly Func<int> _requests;
+    private readonly IProcessTuning? _tuning;
+    private readonly PeriodicThread _thread;
+    private long _sampledAt = Stopwatch.GetTimestamp();
+    private double _idleSeconds = IdleSeconds();
+    private double _ownSeconds = OwnSeconds();
+    private double _idleCoreSeconds;
+    private double _elapsedSeconds;
+    private int _samples;
+
+    /// <param name="policy">Receives the number of idle cores once a second.</param>
+    /// <param name="requests">Returns the number of pending requests; called on the sampling thread.</param>
+    public IdleCoreSampler(InlinePolicy policy, Func<int> requests, IProcessTuning? tuning)
+    {
+        _policy = policy;
+        _requests = requests;
+        _tuning = tuning;
+        _thread = new PeriodicThread("raftstore-load", IntervalMs, Sample);
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _thread.Dispose();
+
+    /// <summary>Reads the total idle time of all cores since the machine started, from the first line of <c>/proc/stat</c>: user, nice, system, idle,
+    /// iowait.</summary>
+    /// <exception cref="FormatException">The line is malformed.</exception>
+    public static double ParseIdleSeconds(string line)
+    {
+        string[] fields = line.Split(' ', StringSplitOptions.RemoveEmptyEntries);
+        return fields is ["cpu", _, _, _, string idle, string waiting, ..]
+            ? (long.Parse(idle, CultureInfo.InvariantCulture) + long.Parse(waiting, CultureInfo.InvariantCulture)) / TicksPerSecond
+            : throw new FormatException($"The first line of /proc/stat is not about all cores: {line}");
+    }
+
+    /// <summary>Reads <c>/proc/stat</c>, or another file like it.</summary>
+    /// <returns>0 if the file cannot be read: it is missing or inaccessible, or too many files are open. No core then counts as idle, so high load never
+    /// triggers offloading.</returns>
+    internal static double IdleSeconds(string path = "/proc/stat")
+    {
+        try
+        {
+            return ParseIdleSeconds(File.ReadLines(path).First());
+        }
+        catch (Exception failure) when (failure is IOException or UnauthorizedAccessException or InvalidOperationException or FormatException)
+        {
+            return 0;
+        }
+    }
+
+    private static double OwnSeconds() => Environment.CpuUsage.TotalTime.TotalSeconds;
+
+    private void Sample()
+    {
+        double seconds = Stopwatch.GetElapsedTime(_sampledAt).TotalSeconds;
+        _sampledAt = Stopwatch.GetTimestamp();
+        double idleSeconds = IdleSeconds();
+        double ownSeconds = OwnSeconds();
+
+        // A container may use fewer cores than the machine has.
+        double idleCores = Math.Min((idleSeconds - _idleSeconds) / seconds, Environment.ProcessorCount - ((ownSeconds - _ownSeconds) / seconds));
+        (_idleSeconds, _ownSeconds) = (idleSeconds, ownSeconds);
+        _tuning?.OnLoadSampled(idleCores, _requests());
+        _idleCoreSeconds += idleCores * seconds;
+        _elapsedSeconds += seconds;
+        if (++_samples == SamplesPerUpdate)
+        {
+            _policy.Update((long)(_elapsedSeconds * 1_000_000), _idleCoreSeconds / _elapsedSeconds);
+            (_samples, _idleCoreSeconds, _elapsedSeconds) = (0, 0, 0);
+        }
+    }
+}

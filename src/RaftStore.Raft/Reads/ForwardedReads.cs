@@ -1,0 +1,75 @@
+using RaftStore.Raft.Protocol;
+using RaftStore.Raft.State;
+
+namespace RaftStore.Raft.Reads;
+
+/// <summary>A follower's ReadIndex requests that are waiting for the leader's response.</summary>
+internal sealed class ForwardedReads(CoreState state)
+{
+    private readonly List<PendingRead> _pending = [];
+
+    /// <summary>The number of reads waiting for a response.</summary>
+    public int Count => _pending.Count;
+
+    /// <summary>Asks <paramref name="leader"/> for a read index. Fails the read at once if there is no leader or too many reads wait.</summary>
+    public void Request(ReadId id, NodeId leader)
+    {
+        if (leader.IsNone || _pending.Count >= state.Options.MaxPendingReads)
+        {
+            Fail(id);
+            return;
+        }
+
+        _pending.Add(new PendingRead(id, state.NowMs));
+        state.Output.Send(new ReadIndexRequest(state.Id, leader, state.Term, id));
+    }
+
+    /// <summary>Handles the leader's response. A response for an unknown read is ignored.</summary>
+    public void OnResponse(ReadIndexResponse response)
+    {
+        int position = _pending.FindIndex(pending => pending.Id == response.Id);
+        if (position < 0)
+        {
+            return;
+        }
+
+        _pending.RemoveAt(position);
+        if (response.Index < 0)
+        {
+            Fail(response.Id);
+        }
+        else
+        {
+            state.Output.Pending.ConfirmedReads.Add(new ConfirmedRead(response.Id, response.Index));
+        }
+    }
+
+    /// <summary>Fails reads that have waited for half the minimum election timeout. The request or the response is assumed lost, and the caller retries with a
+    /// new id. A working leader responds within one round trip.</summary>
+    public void FailOverdue()
+    {
+        int overdue = 0;
+        while (overdue < _pending.Count && state.NowMs - _pending[overdue].RequestedMs > state.Options.MinElectionTimeoutMs / 2)
+        {
+            Fail(_pending[overdue].Id);
+            overdue++;
+        }
+
+        _pending.RemoveRange(0, overdue);
+    }
+
+    /// <summary>Fails all pending reads, because the leader that received the requests is no longer this node's leader.</summary>
+    public void FailAll()
+    {
+        foreach (PendingRead pending in _pending)
+        {
+            Fail(pending.Id);
+        }
+
+        _pending.Clear();
+    }
+
+    private void Fail(ReadId id) => state.Output.Pending.FailedReads.Add(new FailedRead(id));
+
+    private readonly record struct PendingRead(ReadId Id, long RequestedMs);
+}

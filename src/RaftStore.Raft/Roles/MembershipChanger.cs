@@ -1,0 +1,196 @@
+using RaftStore.Raft.Membership;
+using RaftStore.Raft.Quorum;
+using RaftStore.Raft.Replication;
+using RaftStore.Raft.State;
+
+namespace RaftStore.Raft.Roles;
+
+/// <summary>The leader's side of membership changes (thesis ch. 4). It validates requests, leaves joint configurations, and promotes learners that have caught
+/// up.</summary>
+internal sealed class MembershipChanger(CoreState state, Replicator replicator)
+{
+    private Configuration Current => state.Configuration;
+
+    /// <summary>True if no change is in progress: the active configuration is committed and not joint.</summary>
+    private bool IsSettled => !Current.IsJoint && state.ConfigurationIndex <= state.CommitIndex;
+
+    /// <summary>Computes the configuration that results from a requested change.</summary>
+    /// <param name="hasCommittedInTerm">Whether an entry of the leader's term is committed.</param>
+    /// <returns>The status, the configuration to append if the change is accepted, and the affected member.</returns>
+    public (MembershipStatus Status, Configuration? Next, NodeId Member) Decide(MembershipChange change, bool hasCommittedInTerm)
+    {
+        if (!hasCommittedInTerm)
+        {
+            return (MembershipStatus.TermNotCommitted, null, NodeId.None);
+        }
+
+        if (!IsSettled)
+        {
+            return (MembershipStatus.ChangePending, null, NodeId.None);
+        }
+
+        return change switch
+        {
+            LearnerAddition add => Decide(add),
+            LearnerPromotion promote => Decide(promote),
+            MemberRemoval remove => Decide(remove),
+            MemberUpdate update => Decide(update),
+            _ => throw new InvalidOperationException($"unknown change {change}"),
+        };
+    }
+
+    /// <summary>The next automatic change: leaving a committed joint configuration, or promoting a learner. Null if there is none.</summary>
+    public Configuration? NextAutomaticChange(bool hasCommittedInTerm)
+    {
+        if (!hasCommittedInTerm || state.ConfigurationIndex > state.CommitIndex)
+        {
+            return null;
+        }
+
+        if (Current.IsJoint)
+        {
+            return Current.Leave();
+        }
+
+        foreach (Member learner in Current.Learners)
+        {
+            if (learner.AutoPromote && Promote(learner) is (MembershipStatus.Appended, { } next))
+            {
+                return next;
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>Called at every tick: measures whether learners keep up.</summary>
+    public void Tick()
+    {
+        foreach (Progress follower in replicator.Followers)
+        {
+            follower.CatchUp?.Tick(follower, state.Log.Last.Index, state.NowMs);
+        }
+    }
+
+    /// <summary>True if the learner responds and has caught up, so that promoting it would not delay commits.</summary>
+    public bool IsCaughtUp(Progress follower) => follower.CatchUp is { } catchUp && catchUp.IsDone(state.NowMs) && IsResponsive(follower.Id);
+
+    private (MembershipStatus Status, Configuration? Next, NodeId Member) Decide(LearnerAddition add)
+    {
+        if (!add.Replaces.IsNone && !Current.KeepsVote(add.Replaces))
+        {
+            return (MembershipStatus.NoSuchMember, null, add.Replaces);
+        }
+
+        foreach (Member member in Current.Members)
+        {
+            if (member.Id != add.Replaces && IsTaken(member, add.Name, add.PeerAddress))
+            {
+                return (MembershipStatus.NameOrAddressTaken, null, member.Id);
+            }
+        }
+
+        if (Current.Members.Length >= ConfigurationCodec.MaxMembers)
+        {
+            return (MembershipStatus.TooManyMembers, null, NodeId.None);
+        }
+
+        var learner = new Member(Current.NextId, add.Name, add.PeerAddress, add.ClientAddress)
+        {
+            Instance = add.Instance,
+            AutoPromote = add.AutoPromote,
+            Replaces = add.Replaces,
+        };
+        return (MembershipStatus.Appended, Current.WithLearner(learner), learner.Id);
+    }
+
+    private (MembershipStatus Status, Configuration? Next, NodeId Member) Decide(LearnerPromotion promote)
+    {
+        if (Current.Find(promote.Id) is not { } learner)
+        {
+            return (MembershipStatus.NoSuchMember, null, promote.Id);
+        }
+
+        if (!Current.IsLearner(promote.Id))
+        {
+            return (MembershipStatus.NotALearner, null, promote.Id);
+        }
+
+        (MembershipStatus status, Configuration? next) = Promote(learner);
+        return (status, next, promote.Id);
+    }
+
+    private (MembershipStatus Status, Configuration? Next) Promote(Member learner)
+    {
+        if (!IsCaughtUp(replicator[learner.Id]))
+        {
+            return (MembershipStatus.NotCaughtUp, null);
+        }
+
+        NodeId[] voters = [.. Current.VoterIds.Where(voter => voter != learner.Replaces), learner.Id];
+        return CanCommit(voters) ? (MembershipStatus.Appended, Current.Enter(voters)) : (MembershipStatus.WouldLoseQuorum, null);
+    }
+
+    private (MembershipStatus Status, Configuration? Next, NodeId Member) Decide(MemberRemoval remove)
+    {
+        if (!Current.IsMember(remove.Id))
+        {
+            return (MembershipStatus.NoSuchMember, null, remove.Id);
+        }
+
+        if (Current.IsLearner(remove.Id))
+        {
+            return (MembershipStatus.Appended, Current.WithoutLearner(remove.Id), remove.Id);
+        }
+
+        NodeId[] voters = [.. Current.VoterIds.Where(voter => voter != remove.Id)];
+        if (voters.Length == 0)
+        {
+            return (MembershipStatus.NoVoterLeft, null, remove.Id);
+        }
+
+        // The removal needs Force if only one voter would remain (its failure would stop the cluster), or if too few remaining voters respond.
+        bool isRisky = voters.Length == 1 || !CanCommit(voters);
+        return isRisky && !remove.Force ? (MembershipStatus.WouldLoseQuorum, null, remove.Id) : (MembershipStatus.Appended, Current.Enter(voters), remove.Id);
+    }
+
+    private (MembershipStatus Status, Configuration? Next, NodeId Member) Decide(MemberUpdate update)
+    {
+        if (Current.Find(update.Id) is not { } member)
+        {
+            return (MembershipStatus.NoSuchMember, null, update.Id);
+        }
+
+        if (update.Instance is { } claim && member.Instance != 0 && member.Instance != claim)
+        {
+            return (MembershipStatus.ClaimedByAnother, null, update.Id);
+        }
+
+        foreach (Member other in Current.Members)
+        {
+            if (other.Id != update.Id && other.Id != member.Replaces && other.Replaces != update.Id
+                && (other.PeerAddress == update.PeerAddress || other.Name == update.Name))
+            {
+                return (MembershipStatus.NameOrAddressTaken, null, other.Id);
+            }
+        }
+
+        Member updated = member with
+        {
+            Name = update.Name ?? member.Name,
+            PeerAddress = update.PeerAddress ?? member.PeerAddress,
+            ClientAddress = update.ClientAddress ?? member.ClientAddress,
+            Instance = update.Instance ?? member.Instance,
+        };
+        return updated == member ? (MembershipStatus.Unchanged, null, update.Id) : (MembershipStatus.Appended, Current.With(updated), update.Id);
+    }
+
+    private static bool IsTaken(Member member, string name, string peerAddress) => member.Name == name
+        || (peerAddress.Length > 0 && member.PeerAddress == peerAddress);
+
+    // True if a majority of these voters respond. Without that majority, the change might commit but the cluster would then be stuck.
+    private bool CanCommit(NodeId[] voters) => voters.Count(IsResponsive) >= Majority.Of(voters.Length);
+
+    private bool IsResponsive(NodeId voter) => voter == state.Id
+        || (replicator.Find(voter) is { LastContactMs: >= 0 } follower && state.NowMs - follower.LastContactMs < state.Options.MinElectionTimeoutMs);
+}

@@ -1,0 +1,162 @@
+using RaftStore.Kv;
+using RaftStore.Kv.Mvcc;
+using RaftStore.Server.Connections;
+using RaftStore.Server.Middleware;
+
+namespace RaftStore.Server.Api.Http;
+
+/// <summary>Lists a range, page by page with a cursor, or in one stream. All pages of a list show the same revision.</summary>
+internal sealed class KvListHandler(KvService store, CommonHeaders common)
+{
+    /// <summary>The maximum total size of the keys and values on one page, in bytes.</summary>
+    private const long MaxPageBytes = 4L << 20;
+
+    /// <summary>Handles <c>GET</c> and <c>HEAD</c> for a range.</summary>
+    public async ValueTask<Problem?> ListAsync(HttpContext context, KvRequest request)
+    {
+        using KvRequest pooled = request;
+        IHeaderDictionary headers = context.Request.Headers;
+        if (headers.IfMatch.Count > 0 || headers.IfNoneMatch.Count > 0)
+        {
+            return new Problem(ProblemType.InvalidCondition, "If-Match and If-None-Match apply to one key, not to a range.");
+        }
+
+        KeyRange range = request.Range;
+        ulong digest = 0;
+        ListCursor cursor = default;
+        if (!request.CountOnly)
+        {
+            digest = ListCursor.Digest(range, request.Reverse, request.KeysOnly);
+            if (request.Cursor is not null && ListCursor.TryDecode(request.Cursor, digest, out cursor) is { } badCursor)
+            {
+                return badCursor;
+            }
+        }
+
+        ReadConstraints constraints = request.Constraints;
+        if (request.Cursor is not null)
+        {
+            if (request.Revision is { } requested && requested != cursor.Revision)
+            {
+                return new Problem(ProblemType.InvalidCursor,
+                    $"The cursor belongs to revision {cursor.Revision}, but the request asks for {requested}. Leave 'revision' out, or keep it as it was.");
+            }
+
+            constraints = constraints with { Revision = cursor.Revision, Continues = true };
+        }
+
+        using ReadOutcome read = await store.ReadAsync(request.Call, constraints with { ReadsKeys = true });
+        if (KvReadHandler.SetStaleness(context.Response, read) is { } refused)
+        {
+            return refused;
+        }
+
+        range = request.Cursor is null ? range : cursor.Resolve(read.Reader!, range).Rest(range, request.Reverse);
+        long revision = constraints.Revision ?? read.View!.Revision;
+        bool isStream = MediaTypes.Accepts(headers.Accept, MediaTypes.Ndjson);
+        RangeCursor items = read.Reader!.Read(new RangeQuery(range)
+        {
+            // In this API, revision 0 is the empty store, which equals revision 1. A RangeQuery would treat 0 as the latest revision.
+            Revision = Math.Max(revision, 1),
+            Limit = request.Limit > 0 || isStream ? request.Limit : KvRequest.MaxLimit,
+            IsDescending = request.Reverse,
+            KeysOnly = request.KeysOnly,
+        });
+        common.Apply(context.Response, read.View!.Revision);
+        if (request.CountOnly)
+        {
+            WriteCount(context.Response, revision, items.Count());
+            return null;
+        }
+
+        return SlowClientLimiter.Check(context)
+            ?? await (isStream ? StreamAsync(context, request, items) : WritePageAsync(context, request, items, revision, digest));
+    }
+
+    private static void WriteCount(HttpResponse response, long revision, long count) => FixedLengthBody.Write(
+        response, MediaTypes.Json, Encoding.ASCII.GetBytes(string.Create(CultureInfo.InvariantCulture, $$"""{"revision":{{revision}},"count":{{count}}}""")));
+
+    private static void WritePageHead(PipeWriter writer, in PageBounds page, long revision, ulong digest)
+    {
+        writer.Write("{\"revision\":"u8);
+        writer.WriteNumber(revision);
+        writer.Write(",\"count\":"u8);
+        writer.WriteNumber(page.Items);
+        writer.Write(page.More ? ",\"more\":true"u8 : ",\"more\":false"u8);
+        if (page.More)
+        {
+            writer.Write(",\"cursor\":"u8);
+            writer.WriteUtf8String(Encoding.ASCII.GetBytes(new ListCursor(revision, digest, page.LastKey).Encode()));
+        }
+
+        writer.Write(",\"items\":["u8);
+    }
+
+    private static void WriteErrorLine(PipeWriter writer, Problem problem)
+    {
+        writer.Write("{\"error\":"u8);
+        writer.Write(ProblemWriter.Format(problem, leader: null, isWrite: false));
+        writer.Write("}\n"u8);
+    }
+
+    private async ValueTask<Problem?> WritePageAsync(HttpContext context, KvRequest request, RangeCursor items, long revision, ulong digest)
+    {
+        PageBounds page = items.Measure(MaxPageBytes);
+        if (await store.Responses.HoldAsync(context, ResponseMemory.BytesFor(page.LongestBytes)) is { } refused)
+        {
+            return refused;
+        }
+
+        context.Response.ContentType = MediaTypes.Json;
+        PipeWriter writer = context.Response.BodyWriter;
+        WritePageHead(writer, page, revision, digest);
+        foreach ((int i, KvItem item) in items.Items().Take(page.Items).Index())
+        {
+            writer.Write(i == 0 ? ""u8 : ","u8);
+            if (!await writer.WriteItemAsync(item, request.KeysOnly, request.Utf8) || !await writer.SendAsync())
+            {
+                return null;
+            }
+        }
+
+        writer.Write("]}"u8);
+        return null;
+    }
+
+    /// <summary>Streams the whole range at one revision. If the revision is compacted during the stream, the last line reports the error.</summary>
+    private async ValueTask<Problem?> StreamAsync(HttpContext context, KvRequest request, RangeCursor items)
+    {
+        bool isHead = HttpMethods.IsHead(context.Request.Method);
+        if (!isHead && await store.Responses.HoldAsync(context, ResponseMemory.BytesFor(items.Measure().LongestBytes)) is { } refused)
+        {
+            return refused;
+        }
+
+        context.Response.ContentType = MediaTypes.Ndjson;
+        PipeWriter writer = context.Response.BodyWriter;
+        try
+        {
+            foreach (KvItem item in isHead ? [] : items.Items())
+            {
+                if (!store.MayStillRead(request.Call, items.Query.Range))
+                {
+                    WriteErrorLine(writer, Authorizer.Refuse(isAuthenticated: true));
+                    break;
+                }
+
+                if (!await writer.WriteItemAsync(item, request.KeysOnly, request.Utf8) || !await writer.SendAsync())
+                {
+                    break;
+                }
+
+                writer.Write("\n"u8);
+            }
+        }
+        catch (RevisionCompactedException lost)
+        {
+            WriteErrorLine(writer, OutcomeMapper.Of(lost));
+        }
+
+        return null;
+    }
+}

@@ -1,0 +1,157 @@
+using System.Runtime.CompilerServices;
+using RaftStore.Kv;
+using RaftStore.Node;
+using RaftStore.Server.Connections;
+using RaftStore.Server.Middleware;
+
+namespace RaftStore.Server.Api.Http;
+
+/// <summary>Reads one key.</summary>
+internal sealed class KvReadHandler(KvService store, CommonHeaders common)
+{
+    /// <summary>How many bytes of a value are written between flushes.</summary>
+    private const int SliceBytes = 64 << 10;
+
+    private const string StalenessHeader = "RaftStore-Staleness-Ms";
+
+    /// <summary>Handles <c>GET</c> and <c>HEAD</c> for a key.</summary>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    public async ValueTask<Problem?> GetAsync(HttpContext context, KvRequest request)
+    {
+        using KvRequest pooled = request;
+        IHeaderDictionary headers = context.Request.Headers;
+        if (EntityTags.TryParse("If-Match", headers.IfMatch, out EntityTag match) is { } badMatch)
+        {
+            return badMatch;
+        }
+
+        if (EntityTags.TryParse("If-None-Match", headers.IfNoneMatch, out EntityTag noneMatch) is { } badNoneMatch)
+        {
+            return badNoneMatch;
+        }
+
+        using ReadOutcome read = await store.ReadAsync(request.Call, request.Constraints with { ReadsKeys = true }, ContinuationThread.EventLoop);
+        if (SetStaleness(context.Response, read) is { } refused)
+        {
+            return refused;
+        }
+
+        KvView view = read.View!;
+        if (Find(request, read.Reader!, match, out KvItem item, out int valueBytes) is { } absent)
+        {
+            return absent;
+        }
+
+        if (valueBytes > SliceBytes)
+        {
+            // Move to the thread pool, because copying and sending a long value would block the I/O thread or the event loop.
+            await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+            if ((SlowClientLimiter.Check(context) ?? await store.Responses.HoldAsync(context, valueBytes)) is { } overloaded)
+            {
+                return overloaded;
+            }
+
+            read.Reader!.TryGet(request.Key, request.Revision ?? view.Revision, out item);
+        }
+
+        read.Dispose();
+        HttpResponse response = context.Response;
+        common.Apply(response, view.Revision);
+        response.Headers.ETag = EntityTags.Format(item.ModRevision);
+        if (noneMatch.IsGiven && noneMatch.Matches(item.ModRevision))
+        {
+            response.StatusCode = StatusCodes.Status304NotModified;
+            return null;
+        }
+
+        await WriteAsync(context, request, item);
+        return null;
+    }
+
+    /// <summary>Sets the staleness header of a stale read.</summary>
+    /// <returns>Why the read is refused, or null.</returns>
+    public static Problem? SetStaleness(HttpResponse response, in ReadOutcome read)
+    {
+        if (read.StalenessMs >= 0)
+        {
+            response.Headers[StalenessHeader] = read.StalenessMs == ReadOutcome.UnknownAge
+                ? "unknown" : read.StalenessMs.ToString(CultureInfo.InvariantCulture);
+        }
+
+        return read.Problem;
+    }
+
+    /// <summary>Looks up the key. A long value is not copied into the item.</summary>
+    /// <returns>The error to respond with, or null if <paramref name="item"/> was found.</returns>
+    private static Problem? Find(KvRequest request, KvReader reader, EntityTag match, out KvItem item, out int valueBytes)
+    {
+        KvView view = reader.View;
+        long revision = request.Revision ?? view.Revision;
+        bool exists = reader.TryGet(request.Key, revision, SliceBytes, out item, out valueBytes);
+        if (match.IsGiven && !match.Matches(item.ModRevision))
+        {
+            return new Problem(ProblemType.ConditionFailed, exists ? $"The key is at mod revision {item.ModRevision}." : "The key does not exist.")
+            {
+                CurrentRevision = item.ModRevision,
+                StoreRevision = view.Revision,
+            };
+        }
+
+        if (!exists)
+        {
+            return new Problem(ProblemType.KeyNotFound, $"The key does not exist at revision {revision}.")
+            {
+                StoreRevision = view.Revision,
+                DeletedRevision = reader.DeletedRevision(request.Key, revision),
+            };
+        }
+
+        return null;
+    }
+
+    private static async ValueTask WriteAsync(HttpContext context, KvRequest request, KvItem item)
+    {
+        HttpResponse response = context.Response;
+        IHeaderDictionary headers = response.Headers;
+        headers["RaftStore-Create-Revision"] = item.CreateRevision.ToString(CultureInfo.InvariantCulture);
+        headers["RaftStore-Mod-Revision"] = item.ModRevision.ToString(CultureInfo.InvariantCulture);
+        headers["RaftStore-Version"] = item.Version.ToString(CultureInfo.InvariantCulture);
+        if (item.Lease != 0)
+        {
+            headers["RaftStore-Lease"] = item.Lease.ToString(CultureInfo.InvariantCulture);
+        }
+
+        if (MediaTypes.Accepts(context.Request.Headers.Accept, MediaTypes.Json))
+        {
+            response.ContentType = MediaTypes.Json;
+            await response.BodyWriter.WriteItemAsync(item, keysOnly: false, request.Utf8);
+            return;
+        }
+
+        response.ContentType = "application/octet-stream";
+        response.ContentLength = item.Value.Length;
+        if (HttpMethods.IsHead(context.Request.Method))
+        {
+            return;
+        }
+
+        PipeWriter writer = response.BodyWriter;
+        if (item.Value.Length <= SliceBytes)
+        {
+            writer.Write(item.Value.Span);
+            return;
+        }
+
+        // Flush every slice. In a non-chunked response, Kestrel does not send bytes that are written after the last flush.
+        for (ReadOnlyMemory<byte> rest = item.Value; !rest.IsEmpty;)
+        {
+            int length = Math.Min(rest.Length, SliceBytes);
+            writer.Write(rest.Span[..length]);
+            rest = rest[length..];
+            if ((await writer.FlushAsync()).IsCompleted)
+            {
+                return;
+            }
+        }
+    }
+}

@@ -1,0 +1,122 @@
+using System.Buffers.Text;
+using System.Text.Encodings.Web;
+using RaftStore.Server.Middleware;
+
+namespace RaftStore.Server.Api.Http;
+
+/// <summary>Writes JSON directly into a response, without intermediate objects, strings or copies.</summary>
+internal static class RawJsonWriter
+{
+    /// <summary>How many bytes are written at a time. The value is a multiple of three, so that base64 pads only the last slice. It is small, because one
+    /// escaped slice stays in memory while a slow client reads.</summary>
+    private const int SliceBytes = 12 << 10;
+
+    /// <summary>The maximum length of one byte after JSON escaping, as in <c>\u0000</c>.</summary>
+    private const int EscapeFactor = 6;
+
+    private const int EscapeSliceBytes = BlockBytes / EscapeFactor;
+
+    /// <summary>How many bytes fit into a 4,096-byte Kestrel buffer, leaving space for chunk framing. A longer block needs an 8 KiB buffer.</summary>
+    private const int BlockBytes = 4000;
+
+    /// <summary>Escapes only what JSON requires: the response is never embedded in HTML.</summary>
+    private static readonly JavaScriptEncoder Encoder = JavaScriptEncoder.UnsafeRelaxedJsonEscaping;
+
+    /// <summary>Writes a number.</summary>
+    public static void WriteNumber(this IBufferWriter<byte> writer, long value)
+    {
+        const int MaxDigits = 20;
+        if (!Utf8Formatter.TryFormat(value, writer.GetSpan(MaxDigits), out int written))
+        {
+            throw new InvalidOperationException("A pipe returned less memory than was asked for.");
+        }
+
+        writer.Advance(written);
+    }
+
+    /// <summary>Writes a short byte sequence as a quoted base64 string.</summary>
+    public static void WriteBase64String(this IBufferWriter<byte> writer, ReadOnlySpan<byte> bytes)
+    {
+        writer.Write("\""u8);
+        WriteBase64(writer, bytes);
+        writer.Write("\""u8);
+    }
+
+    /// <summary>Writes a short UTF-8 text as a quoted string.</summary>
+    public static void WriteUtf8String(this IBufferWriter<byte> writer, ReadOnlySpan<byte> utf8)
+    {
+        writer.Write("\""u8);
+        WriteEscaped(writer, utf8);
+        writer.Write("\""u8);
+    }
+
+    /// <summary>Writes any number of bytes as a JSON string, either in base64 or as UTF-8 text, and flushes between slices.</summary>
+    /// <returns>False if the client has disconnected.</returns>
+    public static async ValueTask<bool> WriteLongStringAsync(this PipeWriter writer, ReadOnlyMemory<byte> bytes, bool utf8)
+    {
+        writer.Write("\""u8);
+        while (!bytes.IsEmpty)
+        {
+            int length = Math.Min(bytes.Length, SliceBytes);
+            if (utf8)
+            {
+                length = WholeRunes(bytes.Span, length);
+                WriteEscaped(writer, bytes.Span[..length]);
+            }
+            else
+            {
+                WriteBase64(writer, bytes.Span[..length]);
+            }
+
+            bytes = bytes[length..];
+            if (!await writer.SendAsync())
+            {
+                return false;
+            }
+        }
+
+        writer.Write("\""u8);
+        return true;
+    }
+
+    /// <summary>Finds where to split valid UTF-8 without cutting a character in two. The result is at most <paramref name="length"/>.</summary>
+    private static int WholeRunes(ReadOnlySpan<byte> utf8, int length)
+    {
+        if (length == utf8.Length)
+        {
+            return length;
+        }
+
+        while ((utf8[length] & 0xC0) == 0x80)
+        {
+            length--;
+        }
+
+        return length;
+    }
+
+    private static void WriteBase64(IBufferWriter<byte> writer, ReadOnlySpan<byte> bytes)
+    {
+        while (!bytes.IsEmpty)
+        {
+            const int PieceBytes = BlockBytes / 4 * 3;
+            int length = Math.Min(bytes.Length, PieceBytes);
+            Span<byte> target = writer.GetSpan(Base64.GetMaxEncodedToUtf8Length(length));
+            Base64.EncodeToUtf8(bytes[..length], target, out _, out int written);
+            writer.Advance(written);
+            bytes = bytes[length..];
+        }
+    }
+
+    private static void WriteEscaped(IBufferWriter<byte> writer, ReadOnlySpan<byte> utf8)
+    {
+        while (!utf8.IsEmpty)
+        {
+            int length = WholeRunes(utf8, Math.Min(utf8.Length, EscapeSliceBytes));
+            Span<byte> target = writer.GetSpan(length * EscapeFactor);
+            Encoder.EncodeUtf8(utf8[..length], target, out int consumed, out int written);
+            writer.Advance(written);
+            utf8 = utf8[consumed..];
+        }
+    }
+}

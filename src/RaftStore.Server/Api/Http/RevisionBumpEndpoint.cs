@@ -1,0 +1,26 @@
+using RaftStore.Contracts;
+using RaftStore.Server.Middleware;
+
+namespace RaftStore.Server.Api.Http;
+
+/// <summary><c>POST /v1/revision/bump</c>: raises the revision above that of another store, so that clients can migrate from that store.</summary>
+internal sealed class RevisionBumpEndpoint(KvService store, BodyReader bodies, CommonHeaders common)
+{
+    public async ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
+    {
+        if (QueryReader.ParseFlag(request.Target, known: null, out _) is { } malformed)
+        {
+            return malformed;
+        }
+
+        (BumpRevisionRequest body, Problem? invalid) = await bodies.ReadJsonAsync<BumpRevisionRequest>(context, request);
+        if (invalid is not null || body.Above < 0)
+        {
+            return invalid ?? JsonBody.Invalid("'above' must not be negative.");
+        }
+
+        ChangeOutcome outcome = await store.BumpRevisionAsync(request.Call, body.Above);
+        return outcome.Problem
+            ?? common.WriteJson(context.Response, new CompactResponse(outcome.Result.Revision, outcome.Result.Revision), outcome.Result.Revision);
+    }
+}

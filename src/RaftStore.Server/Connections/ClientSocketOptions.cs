@@ -1,0 +1,56 @@
+using System.Net;
+using System.Net.Sockets;
+using Microsoft.AspNetCore.Connections.Features;
+using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
+
+namespace RaftStore.Server.Connections;
+
+/// <summary>Makes the kernel close a connection whose client stops reading. Kestrel's minimum data rate is not enough, because it is averaged from the start of
+/// the connection. A client that buffers two megabytes at once could then stop reading for half an hour.</summary>
+internal static class ClientSocketOptions
+{
+    /// <summary>How long a client may stop reading while data is pending. The server sees progress only when the client frees its receive buffer. A client that
+    /// reads 10 kB/s over loopback frees it every 13.2 s (measured). Over a network the interval is shorter, because packets are smaller.</summary>
+    public static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(20);
+
+    /// <summary>The stall timeout while there are many slow connections. A client that reads a steady 30 kB/s stays within this timeout.</summary>
+    public static readonly TimeSpan ShortStallTimeout = TimeSpan.FromSeconds(5);
+
+    /// <summary>How much unsent data the kernel may buffer. Without a limit it buffers 4 MiB per connection. With a larger limit, the server sees a slow
+    /// reader's progress less often (every 22.8 s with 128 KiB).</summary>
+    private const int MaxUnsentBytes = 32 << 10;
+
+    // Linux constants, from netinet/tcp.h. Accepted connections inherit these options from the listening socket.
+    private const int ProtocolTcp = 6;
+    private const int TcpUserTimeout = 18;
+    private const int TcpNotSentLowWater = 25;
+
+    /// <summary>Creates the listening socket for clients.</summary>
+    public static Socket Listen(EndPoint endpoint)
+    {
+        Socket socket = SocketTransportOptions.CreateDefaultBoundListenSocket(endpoint);
+        SetStallTimeout(socket, StallTimeout);
+        Set(socket, TcpNotSentLowWater, MaxUnsentBytes);
+        return socket;
+    }
+
+    /// <summary>Sets how long this request's client may stop reading.</summary>
+    public static void SetStallTimeout(HttpContext context, TimeSpan timeout)
+    {
+        if (context.Features.Get<IConnectionSocketFeature>() is { } connection)
+        {
+            SetStallTimeout(connection.Socket, timeout);
+        }
+    }
+
+    /// <summary>Sets how long a client may stop reading.</summary>
+    public static void SetStallTimeout(Socket socket, TimeSpan timeout) => Set(socket, TcpUserTimeout, (int)timeout.TotalMilliseconds);
+
+    private static void Set(Socket socket, int option, int value)
+    {
+        if (OperatingSystem.IsLinux())
+        {
+            socket.SetRawSocketOption(ProtocolTcp, option, BitConverter.GetBytes(value));
+        }
+    }
+}

@@ -1,0 +1,72 @@
+using RaftStore.Raft;
+using RaftStore.Services.Errors;
+
+namespace RaftStore.Services.Auth;
+
+/// <summary>Authorizes requests before their handlers run. Key permissions are checked later: <see cref="KvView"/> checks them for reads, and the state machine
+/// checks them for writes.</summary>
+internal sealed class Authorizer(NodeHost host)
+{
+    private AuthView? _rules;
+    private bool _hasCaughtUp;
+
+    /// <summary>The newest auth rules that this node knows; null until the node has loaded its first state. Stays available while a snapshot loads.</summary>
+    public AuthView? Rules
+    {
+        get
+        {
+            _rules = host.Replica?.View?.Table<AuthView>() ?? _rules;
+            return _rules;
+        }
+    }
+
+    /// <summary>Checks a call against this node's local auth rules.</summary>
+    /// <returns>Null if the caller has the required permission; otherwise the error.</returns>
+    public Problem? Check(in ServiceCall call) => Check(call, Rules);
+
+    /// <summary>Checks a call against the cluster's newest auth rules. Use this for changes that bypass the state machine.</summary>
+    public async ValueTask<Problem?> CheckNewestAsync(ServiceCall call, long deadlineMs) =>
+        OutcomeMapper.BeforeWrite(await host.StartedReplica.ConfirmReadAsync(deadlineMs)) ?? Check(call);
+
+    /// <summary>Records that this node has confirmed with a quorum that its state is current.</summary>
+    public void NoteCaughtUp() => _hasCaughtUp = true;
+
+    /// <summary>Checks that a stale read is safe. A restarted node must catch up once, because authentication may have been enabled while it was down. A node
+    /// with no leader and no users or tokens serves its data anyway, because that data was never protected.</summary>
+    /// <returns>Null if this node's auth rules can be used.</returns>
+    public Problem? CheckCaughtUp()
+    {
+        _hasCaughtUp = _hasCaughtUp || host.Replica?.Status.FreshAsOfMs >= 0;
+        return _hasCaughtUp || IsAloneWithoutAccounts() || Rules is { IsEnabled: true } ? null : new Problem(ProblemType.NotCaughtUp,
+            "This node has had no contact with the others since it started, so it does not know who may read. Ask another node, or try again.");
+    }
+
+    /// <summary>Checks a call.</summary>
+    /// <param name="rules">The users and roles. Null if the node has no state yet, and therefore nothing to protect.</param>
+    public static Problem? Check(in ServiceCall call, AuthView? rules)
+    {
+        if (call.Permission == RequiredPermission.None || rules is not { IsEnabled: true })
+        {
+            return null;
+        }
+
+        AccountPermissions granted = rules.PermissionsOf(call.Caller.Account);
+        if (!granted.IsAuthenticated)
+        {
+            return call.Caller.IsAuthenticated ? LoginEnded() : Refuse(isAuthenticated: false);
+        }
+
+        AdminPermissions missing = (AdminPermissions)(call.Permission & (RequiredPermission)AdminPermissions.All) & ~granted.Admin;
+        return missing == AdminPermissions.None || call.Permission.HasFlag(RequiredPermission.OrSelf) ? null
+            : new Problem(ProblemType.Forbidden, $"This needs the permission '{missing.ToString().ToLowerInvariant()}', which you do not have.");
+    }
+
+    /// <inheritdoc cref="OutcomeMapper.Denied"/>
+    public static Problem Refuse(bool isAuthenticated) => OutcomeMapper.Denied(isAuthenticated);
+
+    /// <summary>The error for a caller whose credentials are no longer valid. etcd's clients log in again after this error.</summary>
+    public static Problem LoginEnded()
+        => new(ProblemType.Unauthenticated, "The token is unknown or has expired. Log in again, or ask for a new one.") { IsTokenInvalid = true };
+
+    private bool IsAloneWithoutAccounts() => host.Replica?.Status.Role is RaftRole.PreCandidate or RaftRole.Candidate && Rules?.Accounts.Any() == false;
+}

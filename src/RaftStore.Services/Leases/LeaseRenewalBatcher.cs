@@ -1,0 +1,78 @@
+using RaftStore.Kv;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Keys;
+
+namespace RaftStore.Services.Leases;
+
+/// <summary>Batches lease renewals. Renewals that arrive while one batch is in flight share the next log entry.</summary>
+/// <param name="renewAsync">Renews these leases, at most <see cref="RenewLeasesCommand.MaxCount"/>, and returns one result part per lease.</param>
+internal sealed class LeaseRenewalBatcher(Func<long[], Task<ChangeOutcome>> renewAsync)
+{
+    /// <summary>How long the next batch waits for the previous batch's result. Otherwise a lost batch would block renewals until its deadline.</summary>
+    private static readonly TimeSpan LongestWait = TimeSpan.FromMilliseconds(50);
+
+    private readonly Lock _gate = new();
+    private readonly Queue<(long Id, TaskCompletionSource<ChangeOutcome> Caller)> _waiting = new();
+    private bool _isSending;
+
+    /// <summary>Renews a lease.</summary>
+    /// <returns>The renewed lease in <see cref="KvResult.Lease"/>, or the error.</returns>
+    public Task<ChangeOutcome> RenewAsync(long id)
+    {
+        TaskCompletionSource<ChangeOutcome> caller = new(TaskCreationOptions.RunContinuationsAsynchronously);
+        lock (_gate)
+        {
+            _waiting.Enqueue((id, caller));
+            if (_isSending)
+            {
+                return caller.Task;
+            }
+
+            _isSending = true;
+        }
+
+        _ = SendAsync();
+        return caller.Task;
+    }
+
+    private async Task SendAsync()
+    {
+        while (Take() is { Count: > 0 } batch)
+        {
+            await Task.WhenAny(SendAsync(batch), Task.Delay(LongestWait));
+        }
+    }
+
+    private List<(long Id, TaskCompletionSource<ChangeOutcome> Caller)> Take()
+    {
+        lock (_gate)
+        {
+            List<(long Id, TaskCompletionSource<ChangeOutcome> Caller)> batch = [];
+            while (batch.Count < RenewLeasesCommand.MaxCount && _waiting.TryDequeue(out (long Id, TaskCompletionSource<ChangeOutcome> Caller) next))
+            {
+                batch.Add(next);
+            }
+
+            _isSending = batch.Count > 0;
+            return batch;
+        }
+    }
+
+    private async Task SendAsync(List<(long Id, TaskCompletionSource<ChangeOutcome> Caller)> batch)
+    {
+        try
+        {
+            ChangeOutcome outcome = await renewAsync([.. batch.Select(renewal => renewal.Id)]);
+            for (int i = 0; i < batch.Count; i++)
+            {
+                KvResult result = outcome.Problem is null ? outcome.Result.Parts[i] : default;
+                batch[i].Caller.SetResult(new ChangeOutcome(result, outcome.Problem ?? OutcomeMapper.OfResult(result)));
+            }
+        }
+        catch (Exception exception)
+        {
+            // Pass the exception to every caller, which reports it like any other unexpected error.
+            batch.ForEach(renewal => renewal.Caller.TrySetException(exception));
+        }
+    }
+}

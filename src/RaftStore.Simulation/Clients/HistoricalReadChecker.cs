@@ -1,0 +1,34 @@
+using System.Runtime.InteropServices;
+using RaftStore.Simulation.Invariants;
+using RaftStore.Simulation.Tracing;
+
+namespace RaftStore.Simulation.Clients;
+
+/// <summary>Records the values that clients read at each revision. A revision never changes, so every later read at that revision must return the same value on
+/// any machine. Values corrupted by a fault are ignored.</summary>
+internal sealed class HistoricalReadChecker
+{
+    private readonly Dictionary<(string Key, long Revision), (long ModRevision, string? Value)> _seen = [];
+
+    /// <summary>Reads a key at a revision that is available in the view, and compares the value with all earlier reads.</summary>
+    public void Read(KvView view, string key, long revision)
+    {
+        using KvReader reader = view.OpenReader();
+        bool found = reader.TryGet(Encoding.ASCII.GetBytes(key), revision, out KvItem item);
+        (long, string?) now = found ? (item.ModRevision, Encoding.ASCII.GetString(item.Value.Span)) : (0, null);
+        if (CorruptVersion.IsCorrupt(now.Item2))
+        {
+            return;
+        }
+
+        ref (long, string?) seen = ref CollectionsMarshal.GetValueRefOrAddDefault(_seen, (key, revision), out bool wasSeen);
+        if (!wasSeen)
+        {
+            seen = now;
+        }
+        else if (seen != now)
+        {
+            throw new SimulationFailureException($"{key} at revision {revision} was {seen} and is now {now}");
+        }
+    }
+}

@@ -1,0 +1,70 @@
+using RaftStore.Node.Watches;
+
+namespace RaftStore.Simulation.Model;
+
+/// <summary>The keys of <see cref="ModelStore"/>, and every change ever made to them.</summary>
+internal sealed class ModelKeyspace
+{
+    private readonly SortedDictionary<string, KvItem> _live = new(StringComparer.Ordinal);
+
+    // Indexed by revision. An empty store is at revision 1.
+    private readonly List<(long TimeMs, List<WatchedChange> Changes)> _revisions = [(0, []), (0, [])];
+    private bool _hasRevision;
+
+    public long Revision => _revisions.Count - 1;
+
+    /// <summary>Cluster time of the current entry.</summary>
+    public long NowMs { get; private set; }
+
+    /// <summary>The active rules version. Before version 3, the changes of a revision are ordered by key.</summary>
+    public RulesVersion Rules { get; set; } = RulesVersion.V1;
+
+    /// <summary>The items that currently exist, ordered by key.</summary>
+    public IReadOnlyCollection<KvItem> Live => _live.Values;
+
+    /// <summary>The cluster time of a revision, and its changes in the order in which watches report them.</summary>
+    public (long TimeMs, List<WatchedChange> Changes) this[long revision] => _revisions[(int)revision];
+
+    public void BeginEntry(long timeMs) => (NowMs, _hasRevision) = (timeMs, false);
+
+    /// <summary>The current entry's revision; the first call creates it.</summary>
+    public long TakeRevision()
+    {
+        if (!_hasRevision)
+        {
+            _revisions.Add((NowMs, []));
+            _hasRevision = true;
+        }
+
+        return Revision;
+    }
+
+    public KvItem? Find(ReadOnlySpan<byte> key) => _live.TryGetValue(Encoding.ASCII.GetString(key), out KvItem item) ? item : null;
+
+    /// <returns>The key's new version.</returns>
+    public long Put(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long lease)
+    {
+        KvItem? was = Find(key);
+        long revision = TakeRevision();
+        KvItem item = new(key.ToArray(), value.ToArray(), was?.CreateRevision ?? revision, revision, (was?.Version ?? 0) + 1, lease);
+        _live[Encoding.ASCII.GetString(key)] = item;
+        Record(item, was);
+        return item.Version;
+    }
+
+    /// <param name="expiredLease">The lease whose expiry deletes the key; 0 if a client deletes the key.</param>
+    public void Delete(KvItem item, long expiredLease)
+    {
+        _live.Remove(Encoding.ASCII.GetString(item.Key.Span));
+        Record(new KvItem(item.Key, default, 0, TakeRevision(), 0, expiredLease), item);
+    }
+
+    private void Record(KvItem item, KvItem? was)
+    {
+        _revisions[^1].Changes.Add(new WatchedChange(item, was));
+        if (Rules < RulesVersion.V3)
+        {
+            _revisions[^1].Changes.Sort((left, right) => left.Item.Key.Span.SequenceCompareTo(right.Item.Key.Span));
+        }
+    }
+}

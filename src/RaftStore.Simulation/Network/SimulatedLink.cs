@@ -1,0 +1,47 @@
+namespace RaftStore.Simulation.Network;
+
+/// <summary>One direction between two machines, with its three connections.</summary>
+internal sealed class SimulatedLink
+{
+    private const int Channels = 3;
+
+    /// <summary>The number of partitions that block this link.</summary>
+    public int Partitions { get; set; }
+
+    /// <summary>True while the sender still uses connections that the receiver has closed. All frames sent on them are lost.</summary>
+    public bool IsHalfOpen { get; set; }
+
+    /// <summary>The capacity of each connection in bytes per second; 0 for no limit.</summary>
+    public long BytesPerSecond { get; set; }
+
+    /// <summary>When a frame was last lost, refused, reordered or duplicated, or the connections were replaced; -1 if never.</summary>
+    public long LastFaultUs { get; set; } = -1;
+
+    /// <summary>The connections by channel.</summary>
+    public Connection[] Connections { get; } = [.. Enumerable.Range(0, Channels).Select(_ => new Connection())];
+
+    /// <summary>Replaces the connections, as when the sender detects that they are dead. Frames in flight on the old connections may still arrive.</summary>
+    public void Reconnect()
+    {
+        IsHalfOpen = false;
+        foreach (Connection connection in Connections)
+        {
+            connection.OlderArriveUntilUs = Math.Max(connection.OlderArriveUntilUs, connection.LastArrivalUs);
+            connection.LastArrivalUs = 0;
+            connection.FreeAtUs = 0;
+        }
+    }
+
+    /// <summary>Carries the frames of one channel, in order.</summary>
+    internal sealed class Connection
+    {
+        /// <summary>When the last frame sent on this connection arrives.</summary>
+        public long LastArrivalUs { get; set; }
+
+        /// <summary>When the last frame has left the sender, if the link's bandwidth is limited.</summary>
+        public long FreeAtUs { get; set; }
+
+        /// <summary>The time until which frames of replaced connections may still arrive.</summary>
+        public long OlderArriveUntilUs { get; set; }
+    }
+}

@@ -1,0 +1,84 @@
+using System.Diagnostics;
+
+namespace RaftStore.Simulation;
+
+/// <summary>Runs many seeds and shows progress.</summary>
+public static class SeedBatchRunner
+{
+    private const int ProgressEvery = 20;
+
+    /// <summary>Runs <paramref name="count"/> seeds, starting with <paramref name="first"/>, on all cores, with one thread per run.</summary>
+    /// <param name="output">Receives the broken rules, how often each coverage point was reached, and the verdict as the last line.</param>
+    /// <param name="progress">Receives periodic progress lines.</param>
+    /// <param name="replay">The command that replays a seed; the seed is appended to it.</param>
+    /// <returns>0 on success; 6 if a seed broke a rule, or if a batch of at least <see cref="CoveragePoints.MinSeeds"/> runs missed a coverage point.</returns>
+    /// <exception cref="ArgumentOutOfRangeException">The seed range is invalid.</exception>
+    /// <exception cref="OperationCanceledException">The batch was cancelled. Thrown after the current runs have ended.</exception>
+    public static int Run(ulong first, ulong count, TextWriter output, TextWriter progress, string replay, CancellationToken cancellationToken = default)
+        => Run(first, count, output, progress, replay, seed => Simulator.Run(seed), cancellationToken);
+
+    internal static int Run(
+        ulong first, ulong count, TextWriter output, TextWriter progress, string replay, Func<ulong, SimulationResult> run, CancellationToken cancellationToken)
+    {
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(first, (ulong)long.MaxValue);
+        ArgumentOutOfRangeException.ThrowIfGreaterThanOrEqual(count, (ulong)long.MaxValue - first);
+        Stopwatch watch = Stopwatch.StartNew();
+        Lock gate = new();
+        SortedDictionary<string, long> sightings = new(StringComparer.Ordinal);
+        SortedSet<ulong> failed = [];
+        ulong done = 0;
+        long virtualMs = 0;
+
+        // Limit the parallelism. On a busy machine, the thread pool would keep adding runs, and each run takes memory.
+        ParallelOptions perCore = new() { MaxDegreeOfParallelism = Environment.ProcessorCount, CancellationToken = cancellationToken };
+        Parallel.For((long)first, (long)(first + count), perCore, seed =>
+        {
+            SimulationResult result = run((ulong)seed);
+            lock (gate)
+            {
+                virtualMs += result.VirtualMs;
+                foreach ((string name, long times) in result.CoverageHits)
+                {
+                    sightings[name] = sightings.GetValueOrDefault(name) + times;
+                }
+
+                if (result.Failure is not null)
+                {
+                    failed.Add(result.Seed);
+                    output.WriteLine($"FAILED: {result.Failure}");
+                }
+
+                if (++done % ProgressEvery == 0 || done == count)
+                {
+                    progress.WriteLine($"{done} of {count} seeds, {failed.Count} failed, {Ratio(virtualMs, watch)} x real time");
+                }
+            }
+        });
+
+        foreach ((string name, long times) in sightings)
+        {
+            output.WriteLine($"{times,10}  {name}");
+        }
+
+        foreach (ulong seed in failed)
+        {
+            output.WriteLine($"replay: {replay} {seed}");
+        }
+
+        string[] missing = count < CoveragePoints.MinSeeds ? [] : [.. CoveragePoints.Expected.Where(situation => !sightings.ContainsKey(situation))];
+        foreach (string situation in missing)
+        {
+            output.WriteLine($"never occurred, although a fault exists to cause it: {situation}");
+        }
+
+        output.WriteLine(failed.Count == 0
+            ? string.Create(CultureInfo.InvariantCulture,
+                $"every rule held in {count} runs: {virtualMs / 1000} virtual seconds in {watch.Elapsed.TotalSeconds:F1} s, {Ratio(virtualMs, watch)} x "
+                + $"real time on {Environment.ProcessorCount} cores")
+            : $"{failed.Count} of {count} seeds failed: {string.Join(' ', failed)}");
+        return failed.Count == 0 && missing.Length == 0 ? 0 : 6;
+    }
+
+    private static string Ratio(long virtualMs, Stopwatch watch)
+        => (virtualMs / Math.Max(1.0, watch.ElapsedMilliseconds)).ToString("F0", CultureInfo.InvariantCulture);
+}

@@ -1,0 +1,53 @@
+namespace RaftStore.Storage.Files;
+
+/// <summary>Writes a file of any size sequentially, and syncs it periodically. A single sync at the end could keep a slow disk busy for minutes, and the log's
+/// own syncs would wait behind it.</summary>
+/// <param name="file">The file. This object takes ownership of it.</param>
+internal sealed class PeriodicSyncWriter(IFile file) : IDisposable
+{
+    /// <summary>Maximum unsynced bytes. A disk that writes 100 MiB/s syncs this much in 20 ms. With a lower limit, a spinning disk would lose half its
+    /// speed.</summary>
+    internal const int MaxUnsyncedBytes = 2 << 20;
+
+    private long _syncedBytes;
+
+    /// <summary>Bytes written so far.</summary>
+    internal long WrittenBytes { get; private set; }
+
+    /// <summary>Writes the next bytes.</summary>
+    /// <exception cref="StorageIoException">It is unknown how much of the file is on disk. The caller must discard the file.</exception>
+    internal void Append(ReadOnlySpan<byte> bytes)
+    {
+        while (!bytes.IsEmpty)
+        {
+            int count = (int)Math.Min(bytes.Length, MaxUnsyncedBytes - (WrittenBytes - _syncedBytes));
+            file.Write(WrittenBytes, bytes[..count]);
+            WrittenBytes += count;
+            bytes = bytes[count..];
+            if (WrittenBytes - _syncedBytes == MaxUnsyncedBytes)
+            {
+                DataSync();
+            }
+        }
+    }
+
+    /// <summary>Rewrites the existing bytes after the current position. An earlier process wrote them, and their pages may be marked clean without being on the
+    /// disk.</summary>
+    /// <param name="leftBytes">The end offset of the existing bytes.</param>
+    internal void RewriteExisting(long leftBytes)
+    {
+        byte[] piece = new byte[Math.Clamp(leftBytes - WrittenBytes, 0, MaxUnsyncedBytes)];
+        int count = file.Read(WrittenBytes, piece);
+        Append(piece.AsSpan(0, count));
+    }
+
+    /// <summary>Makes the whole file durable.</summary>
+    internal void DataSync()
+    {
+        file.DataSync();
+        _syncedBytes = WrittenBytes;
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => file.Dispose();
+}

@@ -1,0 +1,112 @@
+using RaftStore.Storage.Files;
+
+namespace RaftStore.Storage.Wal;
+
+/// <summary>How far the log is known to be durable.</summary>
+/// <param name="Position">Everything before this position was synced.</param>
+/// <param name="Chain">The checksum of the last record before the position, or of the segment's header if there is no such record.</param>
+/// <param name="LastIndex">The last log entry before that position.</param>
+/// <param name="Epoch">How many times the log has been opened, including this time.</param>
+internal readonly record struct DurableLogEnd(LogPosition Position, uint Chain, long LastIndex, uint Epoch);
+
+/// <summary>Records how far the log is durable. This file is updated after every log sync, before the sync is reported. The file itself is not synced, so its
+/// value is exact after a process crash but may be stale after a power failure. A bad record before the durable end is bit rot, never a torn write.</summary>
+/// <remarks>
+/// The payload of a slot:
+/// <code>
+///  0  u64  segment
+///  8  u64  offset in bytes
+/// 16  i64  index of the last entry
+/// 24  u32  checksum of the last record
+/// 28  u32  epoch
+/// </code>
+/// </remarks>
+internal sealed class DurableLogEndFile : IDisposable
+{
+    /// <summary>The file's name in the log's directory.</summary>
+    internal const string Name = "durable";
+
+    /// <summary>The end of a log to which nothing has been written.</summary>
+    internal static readonly DurableLogEnd Beginning = new(new LogPosition(1, 0), 0, 0, 0);
+
+    /// <summary>Maximum epoch; a log opened every second for a century stays below it.</summary>
+    private const uint MaxEpoch = uint.MaxValue - 1;
+
+    private const uint Magic = 0x45445352; // "RSDE"
+
+    private readonly TwoSlotFile _slots;
+
+    private DurableLogEndFile(TwoSlotFile slots, DurableLogEnd value)
+    {
+        _slots = slots;
+        Value = value;
+    }
+
+    /// <summary>The last written value.</summary>
+    internal DurableLogEnd Value { get; private set; }
+
+    /// <summary>Creates the file with <see cref="Beginning"/> in it.</summary>
+    internal static void Create(IFileSystem files, string directory, ClusterId cluster)
+    {
+        Span<byte> payload = stackalloc byte[TwoSlotFile.PayloadBytes];
+        Encode(payload, Beginning);
+        TwoSlotFile.Create(files, directory, Name, Magic, cluster, payload);
+    }
+
+    /// <summary>Opens the file.</summary>
+    /// <exception cref="DataDirectoryException">The file holds an invalid value, or both slots are damaged. A crash cannot cause either problem. Each slot has
+    /// its own sector, the slots are written alternately, and both were durable before the first segment was started.</exception>
+    internal static DurableLogEndFile Open(IFileSystem files, string directory, ClusterId cluster)
+    {
+        Span<byte> payload = stackalloc byte[TwoSlotFile.PayloadBytes];
+        string path = DurableFiles.Combine(directory, Name);
+        TwoSlotFile slots = TwoSlotFile.Open(files, path, Magic, cluster, payload);
+        DurableLogEnd end = new(
+            new LogPosition(BinaryPrimitives.ReadInt64LittleEndian(payload), BinaryPrimitives.ReadInt64LittleEndian(payload[8..])),
+            BinaryPrimitives.ReadUInt32LittleEndian(payload[24..]),
+            BinaryPrimitives.ReadInt64LittleEndian(payload[16..]),
+            BinaryPrimitives.ReadUInt32LittleEndian(payload[28..]));
+        bool isValid = end.Position is { Segment: > 0 and <= TwoSlotFile.MaxCount, OffsetBytes: >= 0 and <= TwoSlotFile.MaxCount }
+            && end is { LastIndex: >= 0 and <= TwoSlotFile.MaxCount, Epoch: <= MaxEpoch };
+        if (!isValid)
+        {
+            slots.Dispose();
+            throw new DataDirectoryException(path, 0, $"its checksum is correct, but it claims {end}: another program wrote it");
+        }
+
+        return new DurableLogEndFile(slots, end);
+    }
+
+    /// <summary>Writes a new end, without syncing it.</summary>
+    internal void Write(DurableLogEnd end)
+    {
+        Span<byte> payload = stackalloc byte[TwoSlotFile.PayloadBytes];
+        Encode(payload, end);
+        _slots.WriteAlternating(payload);
+        Value = end;
+    }
+
+    /// <summary>Makes the last written end durable.</summary>
+    internal void DataSync() => _slots.DataSync();
+
+    /// <summary>Writes the end durably to both slots. This runs at every startup, to repair a corrupt slot.</summary>
+    internal void WriteBothDurably(DurableLogEnd end)
+    {
+        Span<byte> payload = stackalloc byte[TwoSlotFile.PayloadBytes];
+        Encode(payload, end);
+        _slots.WriteBothDurably(payload);
+        Value = end;
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _slots.Dispose();
+
+    private static void Encode(Span<byte> payload, DurableLogEnd end)
+    {
+        BinaryPrimitives.WriteInt64LittleEndian(payload, end.Position.Segment);
+        BinaryPrimitives.WriteInt64LittleEndian(payload[8..], end.Position.OffsetBytes);
+        BinaryPrimitives.WriteInt64LittleEndian(payload[16..], end.LastIndex);
+        BinaryPrimitives.WriteUInt32LittleEndian(payload[24..], end.Chain);
+        BinaryPrimitives.WriteUInt32LittleEndian(payload[28..], end.Epoch);
+    }
+}

@@ -1,0 +1,49 @@
+using RaftStore.Storage.Files;
+
+namespace RaftStore.Storage.Wal;
+
+/// <summary>Repeatedly reads a log that another process writes. The reader syncs nothing, so the result may not be durable. A node must not vote or acknowledge
+/// entries based on the result. Each read makes the same checks as <see cref="WriteAheadLog.Read"/>, but keeps no batches. It skips data that is unchanged
+/// since an earlier read. Not thread-safe.</summary>
+/// <param name="directory">The directory of the log.</param>
+/// <param name="cluster">The cluster that the log must belong to.</param>
+public sealed class LiveLogReader(string directory, ClusterId cluster)
+{
+    private ScannedLog? _scanned;
+    private EntryId _snapshot;
+    private bool _continuesFromSnapshot;
+
+    /// <summary>The last entry that startup would recover, as of the last read. If the log has nothing after the snapshot, this is the snapshot's last
+    /// entry.</summary>
+    public EntryId Last => _continuesFromSnapshot && _scanned!.Replay.Extent.Last is var last && last.Index > _snapshot.Index ? last : _snapshot;
+
+    /// <summary>Term and vote at the last read.</summary>
+    public HardState HardState { get; private set; }
+
+    /// <summary>The term of the entry at an index, as startup would find it; -1 if there is no such entry. Entries covered by the snapshot have the snapshot's
+    /// term.</summary>
+    public long TermAt(long index) => index <= _snapshot.Index ? _snapshot.Term : index <= Last.Index ? _scanned!.Replay.Extent.IdAt(index).Term : -1;
+
+    /// <summary>Reads the log.</summary>
+    /// <param name="files">The disk.</param>
+    /// <param name="snapshot">As for <see cref="WriteAheadLog.Open"/>.</param>
+    /// <param name="isUnchanged">Given a path and a length n, returns true if the file's first n bytes have not changed since the last successful read. If the
+    /// file was shorter than n bytes at that time, the whole file must be unchanged. If in doubt, return false; then everything is read again.</param>
+    /// <exception cref="DataDirectoryException">No log exists, or <see cref="WriteAheadLog.Open"/> would reject it. The next read then starts from
+    /// scratch.</exception>
+    public void Read(IFileSystem files, EntryId snapshot, Func<string, long, bool> isUnchanged)
+    {
+        // A scan modifies the previous scan's result, so that result must be discarded if the scan fails.
+        CachedScan? earlier = _scanned is null ? null : new CachedScan(_scanned, isUnchanged);
+        _scanned = null;
+        _continuesFromSnapshot = false;
+        using HardStateFile hardState = HardStateFile.Open(files, directory, cluster);
+        using DurableLogEndFile durable = DurableLogEndFile.Open(files, directory, cluster);
+        ScannedLog scanned = LogScanner.Scan(files, directory, cluster, durable.Value, wantedAfter: long.MaxValue, hardState.Value.Term,
+            markStepBytes: long.MaxValue, earlier);
+        _continuesFromSnapshot = WriteAheadLog.ContinuesFrom(snapshot, scanned, directory);
+        _snapshot = snapshot;
+        HardState = hardState.Value;
+        _scanned = scanned;
+    }
+}

@@ -1,0 +1,160 @@
+using System.Collections.Immutable;
+
+namespace RaftStore.Storage.Wal;
+
+/// <summary>Describes the log without its bytes: where it begins and ends, the term of each entry, and how many bytes of records follow any entry. Terms change
+/// rarely, so they are run-length encoded. Byte totals are sampled at regular intervals; each sample is called a mark.</summary>
+internal sealed class LogMetadata
+{
+    private readonly long _markStepBytes;
+    private readonly List<(long FirstIndex, long Term)> _terms = [];
+    private readonly List<(long LastIndex, long TotalBytes)> _marks = [];
+    private long _totalBytes;
+    private long _purgedTotalBytes;
+    private long _coveredTotalBytes;
+
+    /// <summary>An empty log.</summary>
+    /// <param name="before">The entry before the log's first entry.</param>
+    /// <param name="markStepBytes">The precision of <see cref="LengthBytes"/>.</param>
+    internal LogMetadata(EntryId before, long markStepBytes)
+    {
+        _markStepBytes = markStepBytes;
+        Base = before;
+        Last = before;
+    }
+
+    /// <summary>The entry before the log's first entry.</summary>
+    internal EntryId Base { get; private set; }
+
+    /// <summary>The last entry, or <see cref="Base"/> if the log is empty.</summary>
+    internal EntryId Last { get; private set; }
+
+    /// <summary>The last entry that a snapshot is known to cover.</summary>
+    internal long CoveredIndex { get; private set; }
+
+    /// <summary>The runs of equal terms after <see cref="Base"/>.</summary>
+    internal ImmutableArray<(long FirstIndex, long Term)> Terms => [.. _terms];
+
+    /// <summary>How many times <see cref="Base"/> or <see cref="Terms"/> have changed.</summary>
+    internal long Changes { get; private set; }
+
+    /// <summary>Bytes of records that are not purged.</summary>
+    internal long HeldBytes => _totalBytes - _purgedTotalBytes;
+
+    /// <summary>Bytes of records that no snapshot covers.</summary>
+    internal long LengthBytes => _totalBytes - _coveredTotalBytes;
+
+    /// <summary>Records that a batch was appended to the log, as a record of <c>recordBytes</c> bytes.</summary>
+    internal void Append(EntryRange entries, long recordBytes)
+    {
+        if (_terms.Count == 0 || _terms[^1].Term != entries.Term)
+        {
+            _terms.Add((entries.FirstIndex, entries.Term));
+            Changes++;
+        }
+
+        Last = entries.Last;
+        _totalBytes += recordBytes;
+        if (_marks.Count == 0 || _totalBytes - _marks[^1].TotalBytes >= _markStepBytes)
+        {
+            _marks.Add((Last.Index, _totalBytes));
+        }
+    }
+
+    /// <summary>Records that the log now ends in <paramref name="last"/>, after a truncation record of <c>recordBytes</c> bytes.</summary>
+    internal void TruncateTo(EntryId last, long recordBytes)
+    {
+        Changes++;
+        while (_terms.Count > 0 && _terms[^1].FirstIndex > last.Index)
+        {
+            _terms.RemoveAt(_terms.Count - 1);
+        }
+
+        if (last.Index <= Base.Index)
+        {
+            Base = last;
+        }
+
+        Last = last;
+        _totalBytes += recordBytes;
+
+        // The bytes of the truncated entries are still on disk. They count as purged when the last surviving entry before them is purged.
+        while (_marks.Count > 0 && _marks[^1].LastIndex >= last.Index)
+        {
+            _marks.RemoveAt(_marks.Count - 1);
+        }
+
+        _marks.Add((last.Index, _totalBytes));
+    }
+
+    /// <summary>Records that the log was emptied and continues after <paramref name="last"/>.</summary>
+    internal void Reset(EntryId last)
+    {
+        Changes++;
+        _terms.Clear();
+        _marks.Clear();
+        Base = last;
+        Last = last;
+        _purgedTotalBytes = _totalBytes;
+        _coveredTotalBytes = _totalBytes;
+    }
+
+    /// <summary>Records that a snapshot covers the entries up to <paramref name="index"/>.</summary>
+    internal void Cover(long index)
+    {
+        int mark = _marks.FindLastIndex(entry => entry.LastIndex <= index);
+        long totalBytes = index >= Last.Index ? _totalBytes : mark >= 0 ? _marks[mark].TotalBytes : 0;
+        _coveredTotalBytes = Math.Max(_coveredTotalBytes, totalBytes);
+        CoveredIndex = Math.Max(CoveredIndex, index);
+    }
+
+    /// <summary>Returns the index to purge up to, so that at most the given number of bytes remain. The index is rounded up to a mark.</summary>
+    internal long IndexBefore(long bytes)
+    {
+        if (_totalBytes - _purgedTotalBytes <= bytes)
+        {
+            return Base.Index;
+        }
+
+        int mark = _marks.FindIndex(entry => _totalBytes - entry.TotalBytes <= bytes);
+        return mark >= 0 ? _marks[mark].LastIndex : Last.Index;
+    }
+
+    /// <summary>Records that entries up to <paramref name="index"/> are no longer needed.</summary>
+    internal void Purge(long index)
+    {
+        if (index <= Base.Index)
+        {
+            return;
+        }
+
+        Changes++;
+        Base = index >= Last.Index ? Last : IdAt(index);
+        int dead = _terms.FindLastIndex(run => run.FirstIndex <= Base.Index + 1);
+        if (dead > 0)
+        {
+            _terms.RemoveRange(0, dead);
+        }
+
+        if (Base == Last)
+        {
+            _marks.Clear();
+            _purgedTotalBytes = _totalBytes;
+            return;
+        }
+
+        int mark = _marks.FindLastIndex(entry => entry.LastIndex <= index);
+        if (mark >= 0)
+        {
+            _purgedTotalBytes = _marks[mark].TotalBytes;
+            _marks.RemoveRange(0, mark + 1);
+        }
+    }
+
+    /// <summary>The id of an entry in the log, or of <see cref="Base"/>.</summary>
+    internal EntryId IdAt(long index)
+    {
+        Invariant.Check(index >= Base.Index && index <= Last.Index, $"index {index} is outside the log, which runs from {Base} to {Last}");
+        return index == Base.Index ? Base : new EntryId(index, _terms.FindLast(run => run.FirstIndex <= index).Term);
+    }
+}

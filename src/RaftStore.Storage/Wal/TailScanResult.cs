@@ -1,0 +1,53 @@
+namespace RaftStore.Storage.Wal;
+
+/// <summary>What a scan found beyond the end of the chain of records.</summary>
+/// <param name="ProvenDurable">The highest durable end stored in any intact record of this segment.</param>
+/// <param name="TornEndBytes">The end offset of the last record from the latest epoch; the search's starting offset if there is no such record.</param>
+internal readonly record struct TailScanResult(LogPosition ProvenDurable, long TornEndBytes)
+{
+    private const int WindowBytes = 16 << 10;
+
+    /// <summary>Searches for intact records after a position. A record names its own segment and offset, so leftovers in a recycled segment are not mistaken
+    /// for current records. A record also stores how far the log was durable when the record was written. That position stays durable, because the log is
+    /// append-only.</summary>
+    /// <param name="limitBytes">Where to stop searching.</param>
+    internal static TailScanResult Collect(SegmentReader reader, long fromBytes, long limitBytes, uint epoch)
+    {
+        LogPosition proven = new(0, 0);
+        long tornEnd = fromBytes;
+        long end = Math.Min(limitBytes, reader.LengthBytes) - RecordHeader.Bytes;
+        long offset = fromBytes;
+        while (offset <= end)
+        {
+            ReadOnlySpan<byte> window = reader.Peek(offset, (int)Math.Min(WindowBytes, end + RecordHeader.Bytes - offset));
+            if (window.Length > RecordHeader.Bytes && window.IndexOfAnyExcept((byte)0) < 0)
+            {
+                // Most bytes after the end of a log are zeros. The last bytes of the window are searched again, in case a record begins there.
+                offset += window.Length - RecordHeader.Bytes;
+                continue;
+            }
+
+            int position = 0;
+            for (; position + RecordHeader.Bytes <= window.Length; position += RecordHeader.Alignment)
+            {
+                ReadOnlySpan<byte> candidate = window.Slice(position, RecordHeader.Bytes);
+                if (BinaryPrimitives.ReadInt64LittleEndian(candidate[8..]) == reader.Sequence
+                    && BinaryPrimitives.ReadInt64LittleEndian(candidate[16..]) == offset + position
+                    && RecordHeader.TryDecode(candidate, out RecordHeader header, out _))
+                {
+                    proven = header.ProvenDurable > proven ? header.ProvenDurable : proven;
+                    tornEnd = header.Epoch == epoch ? Math.Max(tornEnd, offset + position + RecordHeader.RecordBytes(header.BodyBytes)) : tornEnd;
+                }
+            }
+
+            if (position == 0)
+            {
+                break;
+            }
+
+            offset += position;
+        }
+
+        return new TailScanResult(proven, Math.Min(tornEnd, Math.Max(reader.LengthBytes, fromBytes)));
+    }
+}

@@ -1,0 +1,60 @@
+namespace RaftStore.Kvctl.Bench;
+
+/// <summary>A read or a write of one key.</summary>
+/// <param name="Value">The value to write; null for a read. The buffer is reused for the next request.</param>
+internal readonly record struct BenchRequest(string Key, byte[]? Value);
+
+/// <summary>Chooses the requests of one client. The same seed gives the same requests. Not thread-safe.</summary>
+internal sealed class RequestGenerator
+{
+    /// <summary>The prefix of all keys of a benchmark.</summary>
+    public const string KeyPrefix = "bench/";
+
+    private readonly BenchOptions _options;
+    private readonly KeySequence? _sequence;
+    private readonly Random _random;
+    private readonly byte[] _value;
+    private long? _pendingKey;
+
+    /// <param name="client">The client's number, so that clients with the same seed send different requests.</param>
+    /// <param name="sequence">The keys to write once each; null chooses keys at random.</param>
+    public RequestGenerator(BenchOptions options, int client, KeySequence? sequence)
+    {
+        _options = options;
+        _sequence = sequence;
+        _random = new Random(unchecked((options.Seed * 7919) + client));
+        _value = new byte[options.Workload is BenchWorkload.Put or BenchWorkload.Mixed ? options.ValueBytes : 0];
+        _random.NextBytes(_value);
+    }
+
+    /// <summary>The next request; null if the sequence has ended. A key of the sequence is repeated until <see cref="Acknowledge"/> is called.</summary>
+    public BenchRequest? Next()
+    {
+        _pendingKey = _sequence is null ? _random.NextInt64(_options.Keys) : _pendingKey ?? _sequence.Take();
+        if (_pendingKey is not { } number)
+        {
+            return null;
+        }
+
+        // Changing the first bytes is enough to make each value unique.
+        _random.NextBytes(_value.AsSpan(0, Math.Min(sizeof(long), _value.Length)));
+        bool isWrite = _options.Workload == BenchWorkload.Put || (_options.Workload == BenchWorkload.Mixed && _random.Next(100) >= _options.ReadPercent);
+        return new BenchRequest(string.Create(CultureInfo.InvariantCulture, $"{KeyPrefix}{number:D18}"), isWrite ? _value : null);
+    }
+
+    /// <summary>Marks the last request as successful.</summary>
+    public void Acknowledge() => _pendingKey = null;
+}
+
+/// <summary>Assigns each key number from <paramref name="first"/> to <paramref name="end"/> (exclusive) to exactly one client. Thread-safe.</summary>
+internal sealed class KeySequence(long first, long end)
+{
+    private long _next = first;
+
+    /// <summary> Key numbers that no earlier run used. The first number is the Unix time in milliseconds, multiplied by 100,000. Two runs can overlap only
+    /// above 100 million writes per second. 18 digits are enough until the year 2286. </summary>
+    public static KeySequence Unused() => new(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() * 100_000, long.MaxValue);
+
+    /// <summary>The next number; null if there are no more.</summary>
+    public long? Take() => Interlocked.Increment(ref _next) - 1 is var taken && taken < end ? taken : null;
+}

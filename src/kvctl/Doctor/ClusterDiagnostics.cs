@@ -1,0 +1,72 @@
+using System.Diagnostics;
+using RaftStore.Contracts;
+using RaftStore.Kvctl.Sessions;
+
+namespace RaftStore.Kvctl.Doctor;
+
+/// <summary>The input of the checks. Collecting this data reads no keys, writes nothing, and needs no quorum.</summary>
+/// <param name="View">All members, including those that do not respond.</param>
+/// <param name="Nodes">The members that responded.</param>
+/// <param name="Now">This machine's time in UTC, after the last response.</param>
+internal sealed record ClusterDiagnostics(ClusterView View, IReadOnlyList<NodeDiagnostics> Nodes, DateTime Now)
+{
+    /// <summary>How many times each clock is read. The quickest round trip gives the best estimate.</summary>
+    private const int ClockSamples = 3;
+
+    /// <summary>Queries all members in parallel.</summary>
+    /// <exception cref="Client.RaftStoreException">Every node denies access or has an untrusted certificate.</exception>
+    public static async Task<ClusterDiagnostics> GatherAsync(Session session, NodeReader reader, CancellationToken cancellationToken)
+    {
+        ClusterView view = await ClusterView.TakeAsync(session, cancellationToken);
+        MemberRow[] reachable = [.. view.Rows.Where(row => row.Status is not null)];
+
+        // An idle member can report its hash at its last applied index. A busy member keeps hashes only for the last few multiples of 1,000.
+        long[] indexes = [.. new[] { reachable.Max(row => row.Status!.AppliedIndex as long?), reachable.Min(row => row.Status!.StateHash?.Index) }
+            .OfType<long>().Distinct()];
+        NodeDiagnostics[] nodes = await Task.WhenAll(reachable.Select(async row => new NodeDiagnostics(row.Name ?? row.Address!, row.Endpoint!, row.Status!)
+        {
+            Hashes = [.. (await ReadHashesAsync(reader, row.Endpoint!, indexes, cancellationToken)).Append(row.Status!.StateHash).OfType<NodeStateHash>()],
+            Clock = await ReadClockAsync(reader, row.Endpoint!, cancellationToken),
+            Backups = await reader.GetAsync(row.Endpoint!, "/v1/backups", ApiJson.Default.BackupStatus, cancellationToken),
+        }));
+        return new ClusterDiagnostics(view, nodes, DateTime.UtcNow);
+    }
+
+    private static Task<NodeStateHash?[]> ReadHashesAsync(NodeReader reader, Uri node, long[] indexes, CancellationToken cancellationToken) =>
+        Task.WhenAll(indexes.Select(async index =>
+            (await reader.GetAsync(node, $"/v1/status?at={index}", ApiJson.Default.NodeStatus, cancellationToken)).Body?.StateHash));
+
+    /// <summary>Estimates a node's clock offset from the round-trip time, as NTP does.</summary>
+    private static async Task<ClockOffset?> ReadClockAsync(NodeReader reader, Uri node, CancellationToken cancellationToken)
+    {
+        ClockOffset? best = null;
+        for (int i = 0; i < ClockSamples; i++)
+        {
+            (DateTime sent, long started) = (DateTime.UtcNow, Stopwatch.GetTimestamp());
+            if ((await reader.GetAsync(node, "/v1/status", ApiJson.Default.NodeStatus, cancellationToken)).Body?.Time is not { } time)
+            {
+                break;
+            }
+
+            TimeSpan half = Stopwatch.GetElapsedTime(started) / 2;
+            best = best?.Uncertainty < half ? best : new ClockOffset(time.ToUniversalTime() - sent - half, half);
+        }
+
+        return best;
+    }
+}
+
+/// <summary>The data collected from one reachable member.</summary>
+internal sealed record NodeDiagnostics(string Name, Uri Endpoint, NodeStatus Status)
+{
+    /// <summary>The member's state hashes at a few applied indexes.</summary>
+    public required IReadOnlyList<NodeStateHash> Hashes { get; init; }
+
+    /// <summary>The member's clock offset; null if the member does not report its time.</summary>
+    public required ClockOffset? Clock { get; init; }
+
+    public required NodeReply<BackupStatus> Backups { get; init; }
+}
+
+/// <summary>How far a node's clock is ahead of the local clock. The measurement error is at most <paramref name="Uncertainty"/>.</summary>
+internal sealed record ClockOffset(TimeSpan Ahead, TimeSpan Uncertainty);

@@ -1,0 +1,45 @@
+using System.Net.Security;
+using Grpc.Net.Client;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Migration;
+
+/// <summary>The TLS options and credentials for an etcd endpoint.</summary>
+/// <param name="Tls">The TLS options; null for the system's defaults.</param>
+/// <param name="User">The user and the password as <c>NAME:PASSWORD</c>; null for none.</param>
+internal sealed record EtcdCredentials(SslClientAuthenticationOptions? Tls, string? User)
+{
+    private static readonly TimeSpan PingDelay = TimeSpan.FromSeconds(5);
+
+    /// <summary>The token to send if there is no <see cref="User"/>; null for none.</summary>
+    public string? Token { get; init; }
+
+    /// <summary>The credentials from <c>kvctl</c>'s own options.</summary>
+    public static EtcdCredentials Of(Session session) => session.Authorization is { Scheme: "Basic", Parameter: { } user }
+        ? new EtcdCredentials(session.Tls, Encoding.UTF8.GetString(Convert.FromBase64String(user)))
+        : new EtcdCredentials(session.Tls, User: null) { Token = session.Authorization?.Parameter };
+
+    /// <summary>Reads the variables that <c>etcdctl</c> uses.</summary>
+    /// <exception cref="UsageException">A file cannot be used.</exception>
+    public static EtcdCredentials Read(Func<string, string?> environment)
+    {
+        string? Variable(string name) => environment("ETCDCTL_" + name) is { Length: > 0 } value ? value : null;
+        return new EtcdCredentials(
+            TlsFiles.Read(("ETCDCTL_CACERT", "ETCDCTL_CERT", "ETCDCTL_KEY"), Variable("CACERT"), Variable("CERT"), Variable("KEY")), Variable("USER"));
+    }
+
+    /// <summary>Creates a channel that connects on first use.</summary>
+    public GrpcChannel Connect(Uri endpoint)
+    {
+        var handler = new SocketsHttpHandler
+        {
+            UseProxy = false,
+            EnableMultipleHttp2Connections = true,
+            KeepAlivePingDelay = PingDelay,
+            KeepAlivePingTimeout = PingDelay,
+        };
+        handler.SslOptions = Tls ?? handler.SslOptions;
+        return GrpcChannel.ForAddress(endpoint, new GrpcChannelOptions { HttpHandler = handler, DisposeHttpClient = true, MaxReceiveMessageSize = null });
+    }
+}

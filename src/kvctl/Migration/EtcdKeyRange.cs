@@ -1,0 +1,51 @@
+using RaftStore.Etcd;
+
+namespace RaftStore.Kvctl.Migration;
+
+/// <summary>The key range [Key, End), as in etcd's requests.</summary>
+internal readonly record struct EtcdKeyRange(ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> End)
+{
+    /// <summary>As the start or the end of a range, this value means that the range is unbounded on that side.</summary>
+    private static readonly byte[] Unbounded = [0];
+
+    /// <summary>Every key that begins with a prefix.</summary>
+    public static EtcdKeyRange OfPrefix(byte[] prefix)
+    {
+        if (prefix.Length == 0)
+        {
+            return new EtcdKeyRange(Unbounded, Unbounded);
+        }
+
+        int last = Array.FindLastIndex(prefix, octet => octet < byte.MaxValue);
+        byte[] end = last < 0 ? Unbounded : prefix[..(last + 1)];
+        if (last >= 0)
+        {
+            end[last]++;
+        }
+
+        return new EtcdKeyRange(prefix, end);
+    }
+
+    /// <summary>The rest of the range after a key.</summary>
+    public EtcdKeyRange After(ReadOnlyMemory<byte> key) => this with { Key = (byte[])[.. key.Span, 0] };
+
+    /// <summary>A request for the first keys.</summary>
+    public RangeRequest ToRequest(int limit, bool keysOnly) => new() { Key = Key, RangeEnd = End, Limit = limit, KeysOnly = keysOnly };
+}
+
+/// <summary>Compares keys by their bytes.</summary>
+internal sealed class KeyComparer : IEqualityComparer<ReadOnlyMemory<byte>>
+{
+    public static readonly KeyComparer Instance = new();
+
+    /// <inheritdoc/>
+    public bool Equals(ReadOnlyMemory<byte> x, ReadOnlyMemory<byte> y) => x.Span.SequenceEqual(y.Span);
+
+    /// <inheritdoc/>
+    public int GetHashCode(ReadOnlyMemory<byte> obj)
+    {
+        HashCode hash = default;
+        hash.AddBytes(obj.Span);
+        return hash.ToHashCode();
+    }
+}

@@ -1,0 +1,115 @@
+using System.Collections.Concurrent;
+using Grpc.Core;
+using RaftStore.Etcd;
+
+namespace RaftStore.Kvctl.Migration;
+
+/// <summary>Copies leases with their ids, so that clients can keep renewing them in the new store. Until the cutover, this class renews each copy while the
+/// original lease exists.</summary>
+/// <param name="source">The store with the original leases.</param>
+/// <param name="target">The store that gets the copies.</param>
+/// <param name="copiesUnused">Whether to copy leases without keys too.</param>
+internal sealed class LeaseMirror(EtcdClient source, EtcdClient target, bool copiesUnused)
+{
+    /// <summary>How often to check for copies that need renewal. The shortest TTL that etcd grants is 2 s.</summary>
+    private static readonly TimeSpan RenewalPeriod = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>A copy is renewed this many times per TTL.</summary>
+    private const int RenewalShare = 3;
+
+    private readonly ConcurrentDictionary<long, MirroredLease> _copies = [];
+
+    public int Count => _copies.Count;
+
+    /// <summary>Copies a lease unless it is already copied.</summary>
+    /// <returns>The id of the copy; 0 if the original lease has ended.</returns>
+    public async Task<long> CopyAsync(long id, CancellationToken cancellationToken)
+    {
+        if (id == 0 || _copies.ContainsKey(id))
+        {
+            return id;
+        }
+
+        LeaseTimeToLiveResponse original = await source.CallAsync(EtcdMethods.LeaseTimeToLive, new LeaseTimeToLiveRequest { Id = id }, cancellationToken);
+        if (original.GrantedTtl <= 0)
+        {
+            return 0;
+        }
+
+        try
+        {
+            await target.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Id = id, Ttl = original.GrantedTtl }, cancellationToken);
+        }
+        catch (EtcdException e) when (e.Code == StatusCode.FailedPrecondition)
+        {
+            // The lease already exists in the target, because an earlier run copied it.
+        }
+
+        _copies[id] = new MirroredLease(original.GrantedTtl, RenewedMs: 0);
+        return id;
+    }
+
+    /// <summary>Renews the copies until cancellation.</summary>
+    /// <exception cref="EtcdException">A store cannot be reached, or a copy has ended too early.</exception>
+    public async Task KeepAliveAsync(CancellationToken cancellationToken)
+    {
+        while (!cancellationToken.IsCancellationRequested)
+        {
+            List<long> known = [.. _copies.Keys];
+            LeaseLeasesResponse all = await source.CallAsync(EtcdMethods.LeaseLeases, new LeaseLeasesRequest(), cancellationToken);
+            HashSet<long> originals = [.. (all.Leases ?? []).Select(lease => lease.Id)];
+            foreach (long ended in known.Where(id => !originals.Contains(id)))
+            {
+                _copies.TryRemove(ended, out _);
+            }
+
+            foreach (long id in copiesUnused ? originals : [])
+            {
+                await CopyAsync(id, cancellationToken);
+            }
+
+            long now = Environment.TickCount64;
+            List<long> due = [.. _copies.Where(copy => copy.Value.RenewedMs + (copy.Value.TtlSeconds * 1000 / RenewalShare) <= now).Select(copy => copy.Key)];
+            if (due.Count > 0)
+            {
+                await target.StreamAsync<LeaseKeepAliveRequest, LeaseKeepAliveResponse, bool>(
+                    EtcdMethods.LeaseKeepAlive, call => RenewAsync(call, due, now, cancellationToken), cancellationToken);
+            }
+
+            await Task.Delay(RenewalPeriod, cancellationToken);
+        }
+    }
+
+    private async Task<bool> RenewAsync(
+        AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> call, List<long> due, long now, CancellationToken cancellationToken)
+    {
+        Task sending = SendAsync();
+        for (int received = 0; received < due.Count && await call.ResponseStream.MoveNext(cancellationToken); received++)
+        {
+            LeaseKeepAliveResponse response = call.ResponseStream.Current;
+            if (response.Ttl <= 0)
+            {
+                throw new EtcdException(
+                    $"lease {response.Id} ended in the cluster before it ended in etcd, and its keys with it. Run the same command again", StatusCode.Aborted);
+            }
+
+            _copies.TryUpdate(response.Id, new MirroredLease(response.Ttl, now), _copies.GetValueOrDefault(response.Id));
+        }
+
+        await sending;
+        return true;
+
+        async Task SendAsync()
+        {
+            foreach (long id in due)
+            {
+                await call.RequestStream.WriteAsync(new LeaseKeepAliveRequest { Id = id }, cancellationToken);
+            }
+
+            await call.RequestStream.CompleteAsync();
+        }
+    }
+
+    /// <summary>The copy of a lease.</summary>
+    private readonly record struct MirroredLease(long TtlSeconds, long RenewedMs);
+}

@@ -1,0 +1,133 @@
+using RaftStore.Client;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+using RaftStore.Node.Recovery;
+using RaftStore.Storage.Files;
+
+namespace RaftStore.Kvctl.Snapshots;
+
+/// <summary><c>snapshot save</c>: downloads to a temporary file, verifies and syncs it, then renames it.</summary>
+internal static class SnapshotSaveCommand
+{
+    public static async Task<int> RunAsync(Session session, string file, CancellationToken cancellationToken)
+    {
+        string path = Find(file);
+
+        // The temporary file needs a unique name, because another backup to the same file may be running.
+        string temporary = $"{path}.{Path.GetRandomFileName()}.tmp";
+        IFileSystem files = LocalDisk.Open();
+        using IFile written = Create(files, file, temporary);
+        try
+        {
+            await using FileStream target = new(temporary, FileMode.Open, FileAccess.Write, FileShare.ReadWrite | FileShare.Delete);
+            SnapshotResult received = await session.Client.SnapshotAsync(
+                target, session.Consistency, new DownloadProgress(session, written), cancellationToken);
+            await target.FlushAsync(cancellationToken);
+            BackupFile backup = Publish(files, written, temporary, path, received);
+            Print(session, file, backup);
+            return ExitCode.Ok;
+        }
+        catch (DataDirectoryException damaged)
+        {
+            session.Note(
+                $"the snapshot arrived damaged, and was discarded: offset {damaged.OffsetBytes.ToString(CultureInfo.InvariantCulture)}: {damaged.Finding}");
+            return ExitCode.CheckFailed;
+        }
+        catch (Exception failure) when (failure is StorageIoException or IOException)
+        {
+            session.Note($"the snapshot could not be saved: {failure.Message}");
+            return ExitCode.Unavailable;
+        }
+        finally
+        {
+            File.Delete(temporary);
+        }
+    }
+
+    /// <summary>The file to replace. For a symbolic link, this is the link's target, so that the link is preserved.</summary>
+    private static string Find(string file)
+    {
+        if (file == "-")
+        {
+            throw new UsageException("a snapshot is saved to a file, not to the standard output; name the file to write");
+        }
+
+        if (Directory.Exists(file))
+        {
+            throw new UsageException($"'{file}' is a directory; name the file to write");
+        }
+
+        if (FileSystems.IsSpecialFile(file))
+        {
+            throw new UsageException($"'{file}' is a device or a pipe; name the file to write");
+        }
+
+        try
+        {
+            return FileSystems.FollowLinks(file);
+        }
+        catch (StorageIoException failure)
+        {
+            throw new UsageException($"'{file}' cannot be written: {FileErrors.Of(file, failure)}");
+        }
+    }
+
+    /// <summary>Creates a file that only its owner may read, because a snapshot holds the whole store.</summary>
+    private static IFile Create(IFileSystem files, string file, string temporary)
+    {
+        try
+        {
+            return files.Open(temporary, FileOpenMode.CreateNew);
+        }
+        catch (StorageIoException failure)
+        {
+            throw new UsageException($"'{file}' cannot be written: {FileErrors.Of(file, failure)}");
+        }
+    }
+
+    private static BackupFile Publish(IFileSystem files, IFile written, string temporary, string path, SnapshotResult received)
+    {
+        BackupFile backup = BackupFile.Check(files, temporary);
+        if (backup.Facts.Revision != received.Revision)
+        {
+            throw new DataDirectoryException(temporary, -1,
+                string.Create(CultureInfo.InvariantCulture, $"it holds revision {backup.Facts.Revision}, but the node announced {received.Revision}"));
+        }
+
+        written.DataSync();
+        files.Rename(temporary, path);
+        files.SyncDirectory(Path.GetDirectoryName(path)!);
+        return backup;
+    }
+
+    private static void Print(Session session, string file, BackupFile backup) => session.Print(session.IsJson
+        ? Json.Write(json => SnapshotFiles.Write(json, file, backup)) + "\n"
+        : string.Create(CultureInfo.InvariantCulture,
+            $"saved revision {backup.Facts.Revision} to {file}: {TextFormat.Count(backup.Facts.Keys, "key")}, "
+            + $"{backup.Metadata.LengthBytes} bytes, verified\n"));
+
+    /// <summary>Prints progress, and syncs the file as it grows. One large sync at the end would stall a node on the same disk.</summary>
+    private sealed class DownloadProgress(Session session, IFile written) : IProgress<long>
+    {
+        private const int PeriodMs = 1000;
+        private const int MaxUnsyncedBytes = 2 << 20;
+
+        private long _nextProgressMs = Environment.TickCount64 + PeriodMs;
+        private long _syncedBytes;
+
+        public void Report(long value)
+        {
+            if (value - _syncedBytes >= MaxUnsyncedBytes)
+            {
+                written.DataSync();
+                _syncedBytes = value;
+            }
+
+            if (!session.IsJson && Environment.TickCount64 >= _nextProgressMs)
+            {
+                session.Note(string.Create(CultureInfo.InvariantCulture, $"received {value >> 20} MiB so far"));
+                _nextProgressMs = Environment.TickCount64 + PeriodMs;
+            }
+        }
+    }
+}

@@ -1,0 +1,30 @@
+namespace RaftStore.Kvctl.Terminal;
+
+/// <summary>Word wrapping and plurals.</summary>
+internal static class TextFormat
+{
+    /// <summary>Formats a count with its noun, as in "1 key" or "2 keys".</summary>
+    public static string Count(long count, string noun) => string.Create(CultureInfo.InvariantCulture, $"{count} {noun}{(count == 1 ? "" : "s")}");
+
+    /// <summary>Breaks lines so that they fit a width. A word that is longer than the width stays whole.</summary>
+    public static string Wrap(string text, int width) => string.Join('\n', text.Split('\n').Select(line => WrapLine(line, width)));
+
+    private static string WrapLine(string line, int width)
+    {
+        if (line.Length <= width)
+        {
+            return line;
+        }
+
+        var wrapped = new StringBuilder();
+        int used = 0;
+        foreach (string word in line.Split(' '))
+        {
+            bool isNewLine = used > 0 && used + 1 + word.Length > width;
+            wrapped.Append(used == 0 ? "" : isNewLine ? "\n" : " ").Append(word);
+            used = isNewLine || used == 0 ? word.Length : used + 1 + word.Length;
+        }
+
+        return wrapped.ToString();
+    }
+}

@@ -1,0 +1,24 @@
+using RaftStore.Node.Threads;
+
+namespace RaftStore.Node.Tests.Threads;
+
+public sealed class ActiveClientCounterTests
+{
+    [Fact]
+    public void Take_CountsEachConnectionOnceInAPeriod()
+    {
+        ActiveClientCounter clients = new();
+        int[] connections = new int[3];
+        for (int i = 0; i < 10; i++)
+        {
+            clients.Note(ref connections[0]);
+            clients.Note(ref connections[1]);
+        }
+
+        Assert.Equal(2, clients.Take());
+        Assert.Equal(0, clients.Take());
+        clients.Note(ref connections[1]);
+        clients.Note(ref connections[2]);
+        Assert.Equal(2, clients.Take());
+    }
+}
