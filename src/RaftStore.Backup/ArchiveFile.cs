@@ -2,7 +2,7 @@ using System.Text.RegularExpressions;
 
 namespace RaftStore.Backup;
 
-/// <summary>A full backup or a list of archived changes. The file's name holds all these facts, so a listing is enough to plan a restore.</summary>
+/// <summary>A file with a full backup or a list of changes. Its path encodes the record's parameters, so a listing is enough to plan a restore.</summary>
 /// <remarks>
 /// <code>
 /// CLUSTER/snapshots/REVISION-TIME.snap[.enc-KEY]
@@ -51,7 +51,7 @@ public sealed partial record ArchiveFile(ClusterId Cluster, long Revision, DateT
     /// <summary>A name that sorts before all files of this revision, and after all files of earlier revisions.</summary>
     internal static string FirstNameOf(long revision) => revision.ToString("D16", CultureInfo.InvariantCulture);
 
-    /// <summary>Parses a name; null if the file is not one of ours.</summary>
+    /// <summary>Parses a name; null if it is not the name of an archive file.</summary>
     internal static ArchiveFile? Parse(ClusterId cluster, string name, long bytes)
     {
         GroupCollection parts = Pattern.Match(name).Groups;

@@ -8,8 +8,8 @@ namespace RaftStore.Backup;
 
 /// <summary>A store that was rebuilt from a backup and archived changes.</summary>
 /// <param name="Store">The state at the requested point. The caller owns it.</param>
-/// <param name="LastEntry">The last entry of the original cluster that the restore has seen.</param>
-/// <param name="IsNewest">True if the restore met no change after the requested point.</param>
+/// <param name="LastEntry">The original cluster's latest log entry, as recorded in the files that the restore read.</param>
+/// <param name="IsNewest">True if the files that the restore read contain no change after the requested point.</param>
 public sealed record RestoredStore(KvStore Store, EntryId LastEntry, bool IsNewest);
 
 /// <summary>The full backups and archived changes in a directory or in S3. Each cluster has its own folder, named after its id.</summary>
@@ -22,7 +22,7 @@ public sealed class BackupArchive : IDisposable
     /// <summary>Sorts after all names.</summary>
     private const string LastName = "\uffff";
 
-    /// <summary>A target that refuses deletions must not make the list of failed files grow forever. Retention deletes the others later.</summary>
+    /// <summary>Limits the list of failed files if the target refuses deletions. Files dropped from the list are eventually pruned.</summary>
     private const int MaxFailedFiles = 1000;
 
     // Files whose write or check failed, and that may still exist.
@@ -87,12 +87,12 @@ public sealed class BackupArchive : IDisposable
     /// <summary>A cluster's full backups, verified or not, oldest first.</summary>
     public IReadOnlyList<ArchiveFile> ListBackups(ClusterId cluster) => List(cluster, isFull: true, after: "");
 
-    /// <summary>True if this archive has the file's key, or if neither has a key.</summary>
+    /// <summary>True if this archive has the file's key, or if neither the archive nor the file uses encryption.</summary>
     public bool CanRead(ArchiveFile file) => KeyError(file) is null;
 
-    /// <summary>The last revision that the archived changes reach from a revision without a gap. A writer continues from there.</summary>
-    /// <remarks>A name proves nothing, because some S3 servers keep the beginning of an interrupted upload. So the last list is read, and ignored if it is
-    /// damaged or needs another key. Its writer did the same, so the earlier lists need no check.</remarks>
+    /// <summary>Follows the archived changes from the given revision up to the first gap, and returns the last revision. Archiving resumes there.</summary>
+    /// <remarks>A listed file may be incomplete, because some S3 servers keep the beginning of an interrupted upload. So the last file is read, and ignored
+    /// if it is damaged or needs another key. Earlier files need no check, because each writer checked the file that it resumed from.</remarks>
     public long Reach(ClusterId cluster, long revision, Action<int> progress) =>
         BackupCatalog.Follow(revision, List(cluster, isFull: false, ArchiveFile.FirstNameOf(revision))).Reverse()
             .FirstOrDefault(file => file.Revision > revision && IsIntact(file, progress))?.Revision ?? revision;
@@ -108,7 +108,7 @@ public sealed class BackupArchive : IDisposable
         {
             _target.Write(file.Path, _keys is null ? Encode : sink => _keys.Encrypt(file.Path, sink, Encode));
 
-            // The content is not parsed again, because that needs a second copy of the leases. Its SHA-256 shows that the bytes are those that were written.
+            // The SHA-256 proves that the file holds the bytes that were written. Parsing them too would build a second copy of the leases in memory.
             Read(file, reader =>
             {
                 for (int bytes; (bytes = reader.ReadBlock().Length) > 0;)
@@ -121,7 +121,7 @@ public sealed class BackupArchive : IDisposable
         }
         catch (BackupException failure)
         {
-            // Some S3 servers keep the beginning of a failed upload. After a timeout, the deletion waits for the next listing.
+            // Some S3 servers keep the beginning of a failed upload. Delete it now or, if the upload timed out, during the next listing.
             _failed.Add(file);
             if (failure.InnerException is not OperationCanceledException)
             {
@@ -146,7 +146,7 @@ public sealed class BackupArchive : IDisposable
         }
     });
 
-    /// <summary>Deletes a cluster's old backups, and the changes that only those backups need. Files with other names are never deleted.</summary>
+    /// <summary>Deletes a cluster's old backups, and the changes that only those backups need. Ignores files not named like archive files.</summary>
     /// <param name="verified">A backup that was just verified. It is always kept. If it is not in the target, nothing is deleted.</param>
     /// <param name="keep">How many verified backups to keep; at least 1.</param>
     /// <param name="afterEach">Called after each deletion.</param>
@@ -157,7 +157,7 @@ public sealed class BackupArchive : IDisposable
         int position = Array.FindIndex(good, backup => backup.Name == verified.Name);
         string oldest = position < 0 ? "" : good[Math.Clamp(good.Length - keep, 0, position)].Name;
 
-        // There may be millions of lists, so they are streamed.
+        // There may be millions of files of changes, so they are streamed.
         foreach (ArchiveFile file in backups.Where(backup => string.CompareOrdinal(backup.Name, oldest) < 0).Concat(Changes(verified.Cluster, "", oldest)))
         {
             if (file.IsVerified)
@@ -187,8 +187,8 @@ public sealed class BackupArchive : IDisposable
         return 0;
     });
 
-    /// <summary>Builds a store in memory, from the files of <see cref="BackupCatalog.Plan"/>. An unreadable list is left out if other lists replace it.
-    /// </summary>
+    /// <summary>Builds a store in memory, from the files of <see cref="BackupCatalog.Plan"/>. Skips an unreadable file of changes if other files
+    /// contain the same changes.</summary>
     public RestoredStore Restore(BackupCatalog catalog, RestorePoint point, Action<int> progress)
     {
         IReadOnlyList<ArchiveFile> plan = catalog.Plan(point);
@@ -212,13 +212,13 @@ public sealed class BackupArchive : IDisposable
             }
             catch (BackupException damage) when (damage.Error != BackupError.Unavailable && catalog.Replaces(file))
             {
-                // The store may hold a part of the list.
+                // Some of the damaged file's changes may already be applied, so start again without that file.
                 store.Dispose();
                 return Restore(catalog with { Changes = [.. catalog.Changes.Where(other => other != file)] }, point, progress);
             }
         }
 
-        // Without a later change, the gap may hold changes from before the time.
+        // No change after the requested time was found. If the files ended at a gap, changes from before that time may be missing.
         return point.Time is null || plan[^1].Revision == catalog.LastRevision
             ? new RestoredStore(store, last, IsNewest: true) : throw catalog.GapAfter(plan[^1].Revision);
     }
@@ -262,13 +262,13 @@ public sealed class BackupArchive : IDisposable
     {
         try
         {
-            // Another node may already have continued from an intact list of changes, so deleting that list would leave a gap.
+            // Keep intact files of changes: another node may already have resumed archiving after one, so deleting it would leave a gap.
             _failed.FindAll(file => !IsIntactChanges(file)).ForEach(file => _target.Delete(file.Path));
             _failed.Clear();
         }
         catch (Exception failure) when (failure is BackupException or IOException or UnauthorizedAccessException)
         {
-            // The caller reports why the write failed. The next listing tries again.
+            // The caller reports why the write failed. The next listing retries the deletion.
             _failed.RemoveRange(0, Math.Max(0, _failed.Count - MaxFailedFiles));
         }
     }
@@ -289,7 +289,7 @@ public sealed class BackupArchive : IDisposable
         }
     }
 
-    /// <summary>Streams the lists of changes between two names, in any order.</summary>
+    /// <summary>Enumerates the files of changes whose names sort between the two bounds, in no particular order.</summary>
     private IEnumerable<ArchiveFile> Changes(ClusterId cluster, string after, string before) =>
         _target.List(ArchiveFile.FolderOf(cluster, isFull: false), after, before).Select(file => ArchiveFile.Parse(cluster, file.Name, file.Bytes))
             .OfType<ArchiveFile>().Where(file => file.After is not null);

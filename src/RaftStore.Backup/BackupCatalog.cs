@@ -10,15 +10,15 @@ public sealed record RestorePoint(long Revision = long.MaxValue, DateTime? Time 
 public sealed record RestorableRange(long FirstRevision, DateTime FirstTime, long LastRevision, DateTime LastTime);
 
 /// <summary>The files of one cluster in a target, oldest first.</summary>
-/// <remarks>Lists of changes may overlap, because two nodes may write at the same time. All nodes have the same history, so an overlap is harmless. A gap is
-/// not: no restore crosses a gap.</remarks>
+/// <remarks>Lists of changes may overlap, because two nodes may write at the same time. All nodes have the same history, so an overlap is harmless. A restore
+/// cannot continue past a gap between lists.</remarks>
 public sealed record BackupCatalog(ClusterId Cluster, IReadOnlyList<ArchiveFile> Backups, IReadOnlyList<ArchiveFile> Changes)
 {
     /// <summary>The newest revision in any file, whether or not it can be restored; 0 if there are no files.</summary>
     public long LastRevision => Backups.Concat(Changes).Select(file => file.Revision).DefaultIfEmpty().Max();
 
-    /// <summary>True if other lists hold all changes of this list. Such a list may be unreadable without any loss: its upload was interrupted, and a node
-    /// archived the changes again. A list with only users and settings is replaced by any later list.</summary>
+    /// <summary>True if other lists hold all changes of this list. No data is lost if such a list is unreadable, for example after an interrupted upload. A
+    /// list that changes only users or settings is superseded by any later list.</summary>
     public bool Replaces(ArchiveFile file) => file.After is { } after && Follow(after, Changes.Where(other => other != file))
         .Any(other => other.Revision >= file.Revision && (after < file.Revision || other.Time >= file.Time));
 
@@ -39,7 +39,7 @@ public sealed record BackupCatalog(ClusterId Cluster, IReadOnlyList<ArchiveFile>
     }
 
     /// <summary>The files that a restore may need: one full backup, then lists of changes.</summary>
-    /// <remarks>For a time, these are all lists up to the next gap, because the names do not show which list has the first later change.</remarks>
+    /// <remarks>A restore to a point in time gets all lists up to the next gap, because file names do not show when each change was made.</remarks>
     /// <exception cref="BackupException">The point is before the oldest backup, or the revision is in a gap or was not archived.</exception>
     public IReadOnlyList<ArchiveFile> Plan(RestorePoint point)
     {
@@ -69,7 +69,7 @@ public sealed record BackupCatalog(ClusterId Cluster, IReadOnlyList<ArchiveFile>
 
     internal BackupException GapAfter(long revision) => NotFound(FormattableString.Invariant($"the archived changes have a gap after revision {revision}"));
 
-    /// <summary>The lists that continue a revision without a gap, including lists in which only users or settings changed.</summary>
+    /// <summary>The unbroken sequence of lists that follows the given revision, including lists in which only users or settings changed.</summary>
     internal static IEnumerable<ArchiveFile> Follow(long revision, IEnumerable<ArchiveFile> changes)
     {
         foreach (ArchiveFile file in changes)

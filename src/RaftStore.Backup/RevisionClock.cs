@@ -1,14 +1,17 @@
 namespace RaftStore.Backup;
 
-/// <summary>Dates changes, for a restore to a time. The store knows only a change's cluster time, which stands still while there is no leader.</summary>
+/// <summary>Estimates the wall-clock time of each change, for point-in-time restores. The store knows only a change's cluster time, which stands still while
+/// there is no leader.</summary>
 /// <remarks>Within a term, cluster time differs from the wall clock by a constant offset. A sample sees an entry some time after the entry was made, so the
-/// smallest observed offset is the best estimate. The remaining error dates a change too late, so a restore tends to leave it out. Thread-safe.</remarks>
+/// smallest observed offset is the best estimate. Estimated times are slightly late, so a restore may omit a change made just before the requested time.
+/// Thread-safe.</remarks>
 public sealed class RevisionClock
 {
-    /// <summary>An offset that grows by more than this begins a new period: the wall clock was set forward.</summary>
+    /// <summary>If the offset grows by more than this within a term, the wall clock was set forward, and a new offset is recorded.</summary>
     private const long MaxDelayMs = 1000;
 
-    /// <summary>Changes from before the oldest period are dated by that period, which makes them too late by the length of the elections between.</summary>
+    /// <summary>The number of offsets to keep. Older changes use the oldest remaining offset, so their estimated times are late by the duration of the
+    /// intervening elections.</summary>
     private const int MaxPeriods = 64;
 
     private readonly Lock _gate = new();

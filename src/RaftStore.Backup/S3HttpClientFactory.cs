@@ -3,8 +3,8 @@ using Amazon.Runtime;
 namespace RaftStore.Backup;
 
 /// <summary>Keeps the AWS SDK's code off the threads that serve sockets.</summary>
-/// <remarks>The server completes socket operations inline, and the SDK parses a response with blocking reads. So a listing that arrives in several packets
-/// would block the connections of clients, and often the thread that must deliver the rest of the listing.</remarks>
+/// <remarks>The server completes socket operations inline, and the SDK parses a response with blocking reads. Parsing on a socket thread would stall client
+/// connections, and could deadlock if the same thread has to receive the rest of the response.</remarks>
 internal sealed class S3HttpClientFactory : HttpClientFactory
 {
     /// <summary>The longest response that is not an object. A listing of 1,000 files has less than 1 MiB.</summary>

@@ -21,7 +21,7 @@ internal sealed class S3Target(string bucket, string prefix, Uri? endpoint, Canc
     /// <summary>The bytes that one request downloads.</summary>
     private const int WindowBytes = 4 << 20;
 
-    /// <summary>The time limit of a request with its retries. A part must travel at 300 KiB/s.</summary>
+    /// <summary>The timeout of a request, including retries. Uploading an 8 MiB part in this time requires about 300 KiB/s.</summary>
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(30);
 
     private AmazonS3Client? _client;
@@ -36,7 +36,8 @@ internal sealed class S3Target(string bucket, string prefix, Uri? endpoint, Canc
     {
         string start = $"{prefix}{folder}/";
 
-        // rclone sorts by time, and ignores a start that is not the name of an object. So only a whole page of later names ends the listing.
+        // rclone's S3 server sorts by time, not by name, and ignores a start key that names no object. So stop only when every name on a page is past the upper
+        // bound.
         return Pages(start, after.Length == 0 ? null : start + after)
             .Select(page => (page.S3Objects ?? []).ConvertAll(file => (Name: file.Key[start.Length..], file.Size ?? 0)))
             .TakeWhile(page => page.Count == 0 || page.Exists(file => string.CompareOrdinal(file.Name, before) < 0))

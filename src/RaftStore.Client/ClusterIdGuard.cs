@@ -146,8 +146,8 @@ internal sealed class ClusterIdGuard(RaftStoreClientOptions options, HttpTranspo
         return allowed;
     }
 
-    /// <summary>Throws if at least half of the endpoints neither respond nor appear in the member list. The responding nodes then probably belong to the wrong
-    /// cluster.</summary>
+    /// <summary>Throws if at least half of the endpoints neither respond nor appear in the member list. Such a mismatch suggests that the responding nodes
+    /// belong to the wrong cluster.</summary>
     private async Task<AllowedRequests> CheckSilentEndpointsAsync(Uri[] silent, Uri[] responding, string id)
     {
         using var limit = new CancellationTokenSource(options.ConnectTimeout);
@@ -160,7 +160,7 @@ internal sealed class ClusterIdGuard(RaftStoreClientOptions options, HttpTranspo
         HashSet<string> members = [.. cluster.Members.Select(member => AddressOf(member.Client)).OfType<string>()];
         Uri[] nonMembers = [.. silent.Where(endpoint => !members.Contains(AddressOf(endpoint)))];
 
-        // Behind a proxy, for example, the endpoints differ from the addresses in the member list. Non-members then cannot be identified by address.
+        // Skip the check if the endpoints differ from the addresses in the member list, as they do behind a proxy.
         if (nonMembers.Length * 2 < options.Endpoints.Count || !responding.All(endpoint => members.Contains(AddressOf(endpoint))))
         {
             return AllowedRequests.All;

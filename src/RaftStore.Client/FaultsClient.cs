@@ -34,7 +34,7 @@ public sealed class FaultsClient
     public Task<NodeFaults> HealAsync(Uri node, CancellationToken cancellationToken = default) =>
         SendAsync(new ApiRequest { Method = HttpMethod.Delete, Target = FaultsTarget, OnlyEndpoint = node }, cancellationToken);
 
-    // All fault requests are idempotent. They are not marked as writes, so that they may be retried.
+    // Fault requests are idempotent, so they are sent as reads, which can always be retried.
     private async Task<NodeFaults> SendAsync(ApiRequest call, CancellationToken cancellationToken) =>
         (await _runner.RunAsync(call, cancellationToken)).Read(ApiJson.Default.NodeFaults);
 }

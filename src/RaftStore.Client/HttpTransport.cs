@@ -136,10 +136,10 @@ internal sealed class HttpTransport : IDisposable
     }
 }
 
-/// <summary>The body of one write attempt. It tracks whether sending has started. Until then, the write is safe to retry.</summary>
+/// <summary>The body of one write attempt. It tracks whether sending has started, because an unsent write is safe to retry.</summary>
 /// <remarks>This class relies on two behaviors of <see cref="SocketsHttpHandler"/>, both covered by tests. First, the handler buffers the request headers until
 /// the content is serialized, so nothing is sent while <see cref="Began"/> is false. Second, if a pooled connection is dead, the handler resends only requests
-/// without content. A DELETE therefore carries empty content.</remarks>
+/// without content. A DELETE is given empty content so that the handler never resends it.</remarks>
 internal sealed class TrackedContent(ReadOnlyMemory<byte> body) : HttpContent
 {
     private volatile bool _began;

@@ -4,7 +4,7 @@ using System.Text.Json;
 namespace RaftStore.Client;
 
 /// <summary>Reads one listing as a stream. If the connection breaks, the listing continues after the last key, at the same revision, on any node.</summary>
-/// <remarks>A node pins the revision for the duration of one request. Streaming therefore also works on a store that keeps no history.</remarks>
+/// <remarks>A node keeps the listed revision readable until the request ends, so streaming works even if the store keeps no history.</remarks>
 internal sealed class ListStream(RaftStoreClientOptions client, ClusterIdGuard cluster, EndpointSet endpoints, KeyRange range, ListOptions options)
 {
     private const string MediaType = "application/x-ndjson";

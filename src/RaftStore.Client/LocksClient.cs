@@ -32,7 +32,8 @@ public sealed class LocksClient
             return null;
         }
 
-        // An earlier attempt may still be pending on another node, and would release the lock when it times out. To prevent this, acquire the lock again.
+        // An earlier attempt may still be pending on another node, and would release the lock when it times out. Acquiring the lock again prevents that
+        // release.
         long sentAt = TimeProvider.System.GetTimestamp();
         return await TryAcquireAsync(name, TimeSpan.Zero, lifetime, self, cancellationToken) is { } held
             ? new HeldLock(new Fence(name, held.Token), new HeldLease(_leases, new Lease { Id = held.Lease, Ttl = lifetime }, sentAt)) : null;

@@ -250,8 +250,8 @@ public sealed class RaftStoreClient : IDisposable
         return await CompactAsync(ApiRequest.Write(HttpMethod.Post, "/v1/compact").WithJson(new(revision), ApiJson.Default.CompactRequest), cancellationToken);
     }
 
-    /// <summary>Raises the revision above all revisions of another store, and drops all history. Call this before migrating that store's data and clients here:
-    /// the old store's revisions then count as compacted.</summary>
+    /// <summary>Raises the revision above all revisions of another store, and drops all history. Call this method before migrating from the other store, so
+    /// that this cluster reports the other store's revisions as compacted.</summary>
     /// <param name="aboveRevision">The other store's last known revision; 0 if unknown.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>The store's new revision.</returns>

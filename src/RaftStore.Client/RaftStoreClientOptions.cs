@@ -20,8 +20,8 @@ public sealed class RaftStoreClientOptions
     /// belong to the same cluster.</summary>
     public string? ClusterId { get; init; }
 
-    /// <summary>True if some endpoints may have no node behind them. If false, requests fail while at least half of the endpoints neither respond nor appear in
-    /// the member list. This guards against using the wrong cluster.</summary>
+    /// <summary>True if the endpoints are guesses, some of which may not be nodes of the cluster. If false, requests fail while at least half of the endpoints
+    /// neither respond nor appear in the member list. This guards against using the wrong cluster.</summary>
     public bool EndpointsAreGuesses { get; init; }
 
     /// <summary>The default fence. Writes and transactions fail unless this lock is still held. A call can specify another fence.</summary>
@@ -44,8 +44,8 @@ public sealed class RaftStoreClientOptions
     /// </summary>
     public TimeSpan RetryDelay { get; init; } = TimeSpan.FromMilliseconds(40);
 
-    /// <summary>A call fails early if all endpoints refuse the connection this many times in a row. The nodes are then down, and waiting rarely
-    /// helps.</summary>
+    /// <summary>A call fails early if all endpoints refuse the connection this many times in a row. Repeated refusals mean that the nodes are down, so waiting
+    /// for the timeout rarely helps.</summary>
     public int UnreachableRounds { get; init; } = 4;
 
     /// <summary>

@@ -68,7 +68,7 @@ public sealed class RaftStoreException : Exception
 /// <summary>What a failed request did to the store.</summary>
 public enum Outcome
 {
-    /// <summary>Nothing was changed; it is safe to retry. All failed reads are of this kind.</summary>
+    /// <summary>Nothing was changed; it is safe to retry. A failed read always has this outcome.</summary>
     NotApplied,
 
     /// <summary>The write may have been applied, or may be applied later. Read the key before you write again.</summary>

@@ -25,7 +25,7 @@ internal sealed class RequestRunner : IDisposable
 
     /// <summary>Retries until a node gives a final response: a success, or a refusal that a retry would not change.</summary>
     /// <exception cref="RaftStoreException">There was no final response in time, or the outcome of a write is unknown.</exception>
-    /// <exception cref="OperationCanceledException"><paramref name="cancellationToken"/> was cancelled. A running write may have been applied.</exception>
+    /// <exception cref="OperationCanceledException"><paramref name="cancellationToken"/> was cancelled. A cancelled write may have been applied.</exception>
     public async Task<ApiResponse> RunAsync(ApiRequest call, CancellationToken cancellationToken)
     {
         using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
@@ -132,8 +132,8 @@ internal sealed class RequestRunner : IDisposable
         }
     }
 
-    /// <summary>Whether there is time to retry a refused write. A node without a leader waits for a while before it refuses a write. If the client timed out
-    /// during that wait, the outcome would change from "not applied" to "unknown".</summary>
+    /// <summary>Whether there is time to retry a refused write. A node without a leader waits for a while before it refuses a write. A retry that times out
+    /// during that wait would turn a definite "not applied" into "unknown".</summary>
     private bool IsTimeFor(TimeSpan? slowestRefusal, TimeSpan left) =>
         slowestRefusal is not { } slowest || left > (slowest * 1.25) + (_options.Timeout / 8);
 
@@ -147,7 +147,8 @@ internal sealed class RequestRunner : IDisposable
             string? leader = response.Header("RaftStore-Leader");
             endpoints.Learn(endpoint, response.Header("RaftStore-Node"), leader, response.Number("RaftStore-Term"));
             hinted = endpoints.Find(leader);
-            // A node with a full disk returns 507 without checking for duplicates. So a 507 is not final if an earlier attempt may have been applied.
+            // A node with a full disk returns 507 without checking whether the write was already applied. So a 507 is not final if an earlier attempt may have
+            // been applied.
             if (IsFinal(call, response) && !(response.Status == 507 && failure.MayHaveBeenReceived))
             {
                 response.Attempts = failure.Attempts + 1;

@@ -1,6 +1,6 @@
 namespace RaftStore.Client;
 
-/// <summary>Comparisons and two lists of operations. The store runs all of one list in one revision, or changes nothing.</summary>
+/// <summary>Comparisons and two lists of operations. The comparisons select one list, which the store applies atomically in one revision.</summary>
 /// <example>
 /// <code>
 /// await client.TransactAsync(new Transaction

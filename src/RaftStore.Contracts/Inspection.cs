@@ -17,7 +17,7 @@ public sealed record PrefixPage(long Revision, long Keys, IReadOnlyList<PrefixEn
 /// <param name="Revision">The revision that was measured. It may be older than the store's, because results are cached.</param>
 /// <param name="Keys">The number of keys with the requested prefix.</param>
 /// <param name="Bytes">The size of those keys and their values.</param>
-/// <param name="Entries">The 20 largest keys and prefixes, largest first. Levels with only one entry are skipped.</param>
+/// <param name="Entries">The 20 largest keys and prefixes, largest first. Path segments that all keys have in common are skipped.</param>
 public sealed record PrefixSizes(long Revision, long Keys, long Bytes, IReadOnlyList<PrefixEntry> Entries);
 
 /// <summary>The response to <c>GET /v1/traffic</c>: estimates for the requests that one node has served recently.</summary>

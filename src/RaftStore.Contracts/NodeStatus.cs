@@ -10,7 +10,8 @@ namespace RaftStore.Contracts;
 /// <param name="DurableIndex">The last entry synced to the node's disk.</param>
 /// <param name="FirstIndex">The first entry in memory.</param>
 /// <param name="SnapshotIndex">The last entry in the newest snapshot; 0 if there is none.</param>
-/// <param name="Revision">The store's revision on this node. The fields from here to <c>quota</c> are absent while a snapshot is loading.</param>
+/// <param name="Revision">The store's revision on this node. While a snapshot is loading, this field and the following fields up to <c>quota</c> are
+/// absent.</param>
 /// <param name="CompactedRevision">The oldest revision that can still be read.</param>
 /// <param name="RulesVersion">The version of the rules that the cluster uses to apply commands.</param>
 /// <param name="MaxRulesVersion">The newest rules version that this node supports.</param>

@@ -4,8 +4,8 @@ namespace RaftStore.Kv;
 /// are included in snapshots. Only a <see cref="Commands.SettingsCommand"/> may change them. <see cref="KvSetting"/> gives their names and ranges.</summary>
 public sealed record KvLimits
 {
-    /// <summary>The bytes charged to the quota for each version, in addition to its key and value. About half of this covers the version's metadata and its
-    /// index and history slots. The rest reserves space for a tombstone, so that a full store has enough memory to delete everything.</summary>
+    /// <summary>The bytes charged to the quota for each version, in addition to its key and value. About half of this overhead covers the version's metadata
+    /// and its index and history slots. The rest reserves space for a tombstone, so that a full store has enough memory to delete everything.</summary>
     public const int VersionOverheadBytes = 80;
 
     /// <summary>The bytes charged to the quota for each tombstone.</summary>
@@ -68,7 +68,8 @@ public sealed record KvLimits
         && MinHistoryRevisions >= 0
         && MaxClientLeases >= 0;
 
-    /// <summary>Returns the limits after an upgrade from the previous rules version. A limit that has the old default gets the new default.</summary>
+    /// <summary>Returns the limits after an upgrade from the previous rules version. Limits that are still at the previous version's default change to the new
+    /// version's default.</summary>
     internal KvLimits Upgrade(RulesVersion version) => version switch
     {
         RulesVersion.V3 => this with

@@ -30,7 +30,7 @@ internal sealed class RangeSet
     /// <summary>True if the set contains the key.</summary>
     internal bool Contains(ReadOnlySpan<byte> key) => Find(key) is { } part && part.Contains(key);
 
-    /// <summary>True if the set contains every key of the range. For an empty range, the set must contain the range's start.</summary>
+    /// <summary>True if the set contains every key of the range. An empty range is treated as the single key at its start.</summary>
     internal bool Contains(KeyRange range)
     {
         if (range.IsEmpty || Find(range.Start.Span) is not { } part)

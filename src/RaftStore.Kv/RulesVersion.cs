@@ -12,7 +12,8 @@ public enum RulesVersion
     /// <summary>Permission checks cover side effects, idempotency keys are per account, and every result fits in <see cref="KvResult.MaxBytes"/>.</summary>
     V2 = 2,
 
-    /// <summary>The quota counts memory, history is dropped to admit puts, ranges are unlimited, and the changes of a revision keep their order.</summary>
+    /// <summary>The quota includes memory overhead, old history is dropped to make room for puts, ranges have no size limit by default, and the changes within
+    /// a revision are listed in the order in which they were made.</summary>
     V3 = 3,
 
     /// <summary>Sizes, transactions and names have etcd's limits, and a leader change preserves each lease's remaining TTL.</summary>

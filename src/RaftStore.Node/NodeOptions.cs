@@ -15,8 +15,8 @@ public sealed record NodeOptions
     /// <summary>The newest rules version that this node offers to the cluster. Tests lower it to simulate an older build.</summary>
     public RulesVersion MaxRulesVersion { get; init; } = RulesVersion.Latest;
 
-    /// <summary>The newest rules version of the build that bootstrapped the cluster; 0 if unknown. As leader, this node raises the cluster to that version
-    /// automatically.</summary>
+    /// <summary>The newest rules version of the build that bootstrapped the cluster; 0 if unknown. While this node leads, it automatically raises the cluster's
+    /// rules version to this value.</summary>
     public RulesVersion BootstrapRulesVersion { get; init; } = RulesVersion.Latest;
 
     /// <summary>Maximum bytes of proposals and reads that may wait for the event loop. Further requests are refused.</summary>
@@ -28,9 +28,9 @@ public sealed record NodeOptions
     /// <summary>The log size that triggers a snapshot, in bytes. The log must also be larger than the last snapshot.</summary>
     public long SnapshotLogBytes { get; init; } = 256L << 20;
 
-    /// <summary>The replay cost that triggers a snapshot, in <see cref="KvStore.Steps"/>. The cost must also exceed half the number of versions. A step takes a
-    /// few times as long as loading a version, and one short entry may take millions of steps. During a burst of writes the limit is four times as
-    /// high.</summary>
+    /// <summary>The replay cost that triggers a snapshot, in <see cref="KvStore.Steps"/>. Log size alone does not bound replay time, because one short entry
+    /// may take millions of steps. The cost must also exceed half the number of key versions in the store; below that, replaying is about as fast as loading a
+    /// snapshot. During a burst of writes, the threshold is four times as high.</summary>
     public long SnapshotSteps { get; init; } = 400_000;
 
     /// <summary>The largest quota that fits in this node's memory, in bytes; 0 if this node does not influence the cluster's quota.</summary>
@@ -47,8 +47,8 @@ public sealed record NodeOptions
     public long SnapshotBytesPerSecond { get; init; } = 64L << 20;
 
     /// <summary>On a full disk, puts are refused once the log has fewer free bytes than this. The reserve is for deletions, compactions and settings. A
-    /// follower whose disk fills up also uses the reserve for in-flight entries. The default fits tens of thousands of deletions or a full window of
-    /// puts.</summary>
+    /// follower whose disk fills up also uses the reserve for in-flight entries. The default is enough for tens of thousands of deletions, or for all entries
+    /// that a leader can have in flight to one follower.</summary>
     public long LogReserveBytes { get; init; } = 16L << 20;
 
     /// <summary>Receives the node's measurements and spans; null to measure nothing.</summary>

@@ -64,8 +64,8 @@ public sealed record NodeStatus
     /// <summary>The progress of this node's repair.</summary>
     public RepairStatus Repair { get; init; }
 
-    /// <summary>Bytes of the log not applied yet. Above <see cref="RaftOptions.MaxUnappliedBytes"/>, new proposals are refused. This value is refreshed only
-    /// when another field changes. With a leader, that happens at least once per heartbeat.</summary>
+    /// <summary>Bytes of the log not applied yet. Above <see cref="RaftOptions.MaxUnappliedBytes"/>, new proposals are refused. A change of this value alone
+    /// does not publish a new status. While there is a leader, the value is at most one heartbeat old.</summary>
     public required long UnappliedBytes { get; init; }
 
     /// <summary>Bytes of the log in memory, applied or not. This value is refreshed together with <see cref="UnappliedBytes"/>.</summary>

@@ -73,8 +73,8 @@ public readonly record struct EntryId(long Index, long Term)
 /// <param name="VotedFor">The candidate that got this node's vote in <paramref name="Term"/>, or <see cref="NodeId.None"/>.</param>
 public readonly record struct HardState(long Term, NodeId VotedFor);
 
-/// <summary>Identifies one <see cref="State.PersistRequest"/>. Finished writes are reported by token, not by log index. If an entry were replaced during the
-/// write, an index would wrongly mark the new entry as durable.</summary>
+/// <summary>Identifies one <see cref="State.PersistRequest"/>. Finished writes are reported by token, not by log index. An index would be ambiguous, because
+/// the entry at that index may be replaced while the write is in progress.</summary>
 public readonly record struct PersistToken(long Value);
 
 /// <summary>Identifies one request for a read index. The caller chooses the id and never reuses it, not even for a retry.</summary>

@@ -220,7 +220,8 @@ public sealed class RaftStoreServer : IAsyncDisposable
 
     private async Task ShutDownAsync()
     {
-        // Transfer leadership while the last requests finish, so that the clients of the other nodes hardly notice. A failed node does not wait.
+        // Transfer leadership while the last requests finish, so that the clients of the other nodes hardly notice. After a fatal error, skip the transfer and
+        // abort the requests.
         bool hasFailed = _failure is not null;
         Task transfer = hasFailed ? Task.CompletedTask : _host.TransferLeadershipAsync();
         await _app.StopAsync(new CancellationToken(canceled: hasFailed));

@@ -114,8 +114,8 @@ public sealed class DataDirectory : IDisposable
     }
 
     /// <summary>Makes an identity durable.</summary>
-    /// <remarks>The log is created before bootstrap is marked complete. If the log is missing later, it was lost, and the node could vote twice in a
-    /// term.</remarks>
+    /// <remarks>The log is created before bootstrap is marked complete, so a bootstrapped node without a log must have lost it. Such a node must not start,
+    /// because it could vote twice in a term.</remarks>
     /// <exception cref="StorageIoException">It is not known whether the old identity or the new one is durable.</exception>
     public void WriteIdentity(NodeIdentity identity)
     {

@@ -8,8 +8,8 @@ namespace RaftStore.Verification;
 /// <remarks>
 /// <para><b>Key by key.</b> A history of single-key operations is linearizable if each key's history is linearizable (Herlihy and Wing, 1990). So each key is
 /// searched separately (<see cref="LinearizationSearch"/>). This rule does not hold for ranges. Two range reads may be valid for every single key, and still
-/// see two writes in opposite orders. The store's revisions close this gap. Every response includes a revision, which gives the operation's position in the
-/// store's total order. So the checker verifies two things:</para>
+/// see two writes in opposite orders. The checker uses revisions to detect this. Every response includes a revision, which gives the operation's position in
+/// the store's total order. So the checker verifies two things:</para>
 /// <list type="number">
 /// <item>For each key, some order respects real time, explains the responses and agrees with the revisions. Writes are ordered by revision, and a response at
 /// revision S comes after all writes up to S and before all later writes. A range read at S counts as a read at S of every key in its bounds, whether or not
@@ -17,14 +17,14 @@ namespace RaftStore.Verification;
 /// <item>Across all keys, a request's revision is at least that of any response received before the request was sent. For a write, the revision is strictly
 /// higher. No two operations create the same revision.</item>
 /// </list>
-/// <para>Now sort all operations by revision. At equal revisions, put the write first and order the rest by time. This order explains the whole history: it
-/// respects real time by (2), and each key goes through the states found in (1). If either check fails, no order agrees with the revisions in the responses. A
-/// key's state at S is known without a search if two conditions hold. All its applied writes have known revisions, and no deletion has an unknown outcome.
-/// Ranges are then compared with that state directly.</para>
-/// <para><b>What is not checked.</b> Operations without a revision are only checked key by key. For an unobserved write with an unknown outcome, the checker
-/// does not verify that an unused revision exists. A range deletion with an unknown outcome may take effect on only some of its keys. A conditional deletion
-/// with an unknown outcome counts as unconditional if its expected revision matches no known write. A rejected historical read proves nothing. Key versions and
-/// leases are ignored. A client's own requests are ordered only by their times.</para>
+/// <para>If both checks pass, a valid order exists: sort all operations by revision, and at equal revisions put the write first and order the rest by time.
+/// This order respects real time by (2), and each key goes through the states found in (1). If either check fails, no order agrees with the revisions in the
+/// responses. A key's state at S is known without a search if all its applied writes have known revisions, and no deletion has an unknown outcome. Ranges are
+/// then compared with that state directly.</para>
+/// <para><b>What is not checked.</b> Operations without a revision are only checked key by key. If a write has an unknown outcome and no client saw its value,
+/// the checker does not verify that there is an unused revision that the write could have created. The checker allows a range deletion with an unknown outcome
+/// to take effect on only some of its keys. A conditional deletion with an unknown outcome counts as unconditional if its expected revision matches no known
+/// write. A rejected historical read proves nothing. Key versions and leases are ignored. A client's own requests are ordered only by their times.</para>
 /// </remarks>
 public static class LinearizabilityChecker
 {

@@ -8,8 +8,8 @@ namespace RaftStore.Verification;
 /// <summary>Shrinks a failing history of one key as far as possible, so that people can see what is wrong.</summary>
 /// <remarks> A removed operation is treated as having an unknown outcome. A read then proves nothing, and a write may have taken effect at any time after it
 /// was sent, or never. Any order that explained the whole history would also explain the remaining operations. So if the remaining operations (the piece) are
-/// not linearizable, neither is the whole history. Shrinking has three steps. The first two find the earliest end time and the latest start time for which the
-/// history still fails. The third removes groups of operations, halving the group size down to one. </remarks>
+/// not linearizable, neither is the whole history. Shrinking has three steps. The first two cut operations from the end and then from the start of the history,
+/// as long as it still fails. The third removes groups of operations, halving the group size down to one. </remarks>
 internal sealed class Shrinker(string key, CheckOptions options)
 {
     private readonly Stopwatch _clock = Stopwatch.StartNew();
@@ -111,7 +111,7 @@ internal sealed class Shrinker(string key, CheckOptions options)
         }
     }
 
-    /// <summary>The removed operations that may still matter, because they were sent before the piece ended.</summary>
+    /// <summary>The operations that were removed from the history.</summary>
     private static IEnumerable<KeyEvent> Others(KeyEvent[] all, KeyEvent[] kept)
     {
         HashSet<Operation> sources = new(kept.Select(entry => entry.Source), ReferenceEqualityComparer.Instance);

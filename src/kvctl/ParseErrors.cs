@@ -5,7 +5,8 @@ namespace RaftStore.Kvctl;
 /// <summary>Describes a parse error in one line, and suggests a correction.</summary>
 internal static class ParseErrors
 {
-    /// <summary>Maps commands and options of other tools to kvctl's names. In a two-word key, the first word is the parent command.</summary>
+    /// <summary>Maps commands and options of other tools to kvctl's names. A key such as "user passwd" applies only under the command named by its first
+    /// word.</summary>
     private static readonly Dictionary<string, string> Synonyms = new(StringComparer.Ordinal)
     {
         ["endpoint"] = "status",

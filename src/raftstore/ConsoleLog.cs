@@ -12,7 +12,7 @@ internal static partial class ConsoleLog
 {
     private const string TimestampFormat = "yyyy-MM-ddTHH:mm:ss.fffZ";
 
-    /// <summary>Logs are not HTML, so quotes and angle brackets stay readable.</summary>
+    /// <summary>Leaves HTML-sensitive characters such as angle brackets unescaped, so that the logs stay readable.</summary>
     private static readonly JavaScriptEncoder JsonEscaping = JavaScriptEncoder.UnsafeRelaxedJsonEscaping;
 
     /// <summary>Creates the loggers. Disposing of the factory flushes them.</summary>

@@ -16,7 +16,7 @@ internal sealed partial class ProcessTuning : IProcessTuning
     /// <summary>The machine stops counting as busy at this many idle cores. The gap between the two thresholds prevents flapping.</summary>
     private const double Relaxed = 0.8;
 
-    /// <summary>Batching pays off at this average number of pending requests, because several requests accumulate while a thread waits to run.</summary>
+    /// <summary>The average number of pending requests at or above which batching saves CPU time.</summary>
     private const double Many = 1.5;
 
     /// <summary>Batching no longer pays off below this average number of pending requests.</summary>

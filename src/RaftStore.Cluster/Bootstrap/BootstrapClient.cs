@@ -9,8 +9,8 @@ using RaftStore.Storage.Files;
 namespace RaftStore.Cluster.Bootstrap;
 
 /// <summary>Sends and receives the messages of <see cref="BootstrapProtocol"/> over the peer port, and makes identities durable. Each initial member exchanges
-/// statuses with all other initial members, periodically and after every change. A formed node opens no connections, but still responds. From these responses,
-/// a restarted node learns that all initial members have confirmed. A node that lost its disk learns that it must not rejoin.</summary>
+/// statuses with all other initial members, periodically and after every change. Once its cluster is formed, a node opens no connections but still responds, so
+/// that a restarted peer can learn that the bootstrap is complete. A node that lost its disk learns that it must not rejoin.</summary>
 internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
 {
     /// <summary>Time between two exchanges with an initial member if nothing changes, in milliseconds.</summary>
@@ -45,7 +45,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
 
     /// <summary>Creates the client. The client responds at once, but connects to other nodes only after <see cref="Start"/>.</summary>
     /// <param name="self">This node; it may have no id yet.</param>
-    /// <param name="initialMembers">The initial members. A formed node passes the members of its cluster.</param>
+    /// <param name="initialMembers">The initial members. If the cluster is already formed, pass its members.</param>
     /// <param name="identity">The identity on disk.</param>
     /// <param name="writeIdentity">Makes an identity durable.</param>
     /// <param name="addressesOf">Addresses to try for an initial member, the most likely first; at least one. Called before every attempt.</param>
@@ -159,8 +159,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
         }
     }
 
-    /// <summary>A random id whose first hexadecimal digit is not 0. etcdctl omits a leading 0, so etcdctl and kvctl would otherwise show different cluster
-    /// ids.</summary>
+    /// <summary>A random id whose first hexadecimal digit is not 0. This makes kvctl show the same cluster id as etcdctl, which omits leading zeros.</summary>
     private static ulong NextRandom() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | (1UL << 60);
 
     private BootstrapStatus Respond(BootstrapStatus status)

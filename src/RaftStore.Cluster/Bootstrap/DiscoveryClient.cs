@@ -67,7 +67,7 @@ internal sealed class DiscoveryClient : IDisposable
         _thread.Start();
     }
 
-    /// <summary>Ends the search, because this node has a cluster. From now on the client probes only after <see cref="Want"/>.</summary>
+    /// <summary>Ends the search, because this node has a cluster. From now on the client probes only when <see cref="Want"/> is called.</summary>
     public void Settle()
     {
         lock (_gate)

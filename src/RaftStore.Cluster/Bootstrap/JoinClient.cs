@@ -101,8 +101,8 @@ internal sealed class JoinClient : IDisposable
                 return Read(text);
             }
 
-            // If the responding node is not ready, ignore its detail text. The text describes what the responder is waiting for, and the responder may be
-            // waiting for this node.
+            // Do not repeat the detail of a "not ready" error: it may say that the responder is waiting for this node, which would be confusing in this node's
+            // status.
             ProblemResponse? problem = ReadProblem(text);
             string reason = problem?.Type == ErrorTypes.NotReady ? "it is not in a cluster yet, or has no leader"
                 : problem?.Detail ?? $"it responded with status {(int)response.StatusCode}";

@@ -9,8 +9,8 @@ namespace RaftStore.Cluster.Hosting;
 
 /// <summary>Forces garbage collections to keep the process within its memory budget, and notifies the node if memory is still low. A leader that is low on
 /// memory rejects puts.</summary>
-/// <remarks>Rejecting puts is the last resort, because the quota normally keeps the store within the budget. The quota is not enough before rules version 3, or
-/// if this node has less memory than the cluster assumes.</remarks>
+/// <remarks>Rejecting puts is the last resort, because the quota normally keeps the store within the budget. The store can still outgrow the budget if the
+/// cluster's rules version is below 3, or if the cluster's quota is too large for this node's memory.</remarks>
 internal sealed class MemoryMonitor : IDisposable
 {
     private const int IntervalMs = 50;
@@ -31,8 +31,8 @@ internal sealed class MemoryMonitor : IDisposable
     private long _liveHeapBytes;
 
     /// <summary>Starts monitoring.</summary>
-    /// <param name="tuning">Null for an embedded server, because it shares its host's heap. The monitor then forces no collection and counts only the
-    /// store.</param>
+    /// <param name="tuning">Null for an embedded server, because it shares its host's heap. If null, the monitor never forces a garbage collection, and
+    /// measures only the store's memory.</param>
     public MemoryMonitor(Replica replica, MemoryBudget budget, IProcessTuning? tuning, ILogger log)
     {
         (_replica, _budget, _tuning, _log) = (replica, budget, tuning, log);
@@ -64,7 +64,8 @@ internal sealed class MemoryMonitor : IDisposable
         }
     }
 
-    /// <summary>Forces a collection when needed. The garbage collector does not see the store's memory, and would let garbage fill the machine.</summary>
+    /// <summary>Forces a collection when needed. The store's memory is unmanaged, so the garbage collector underestimates memory use and would collect too
+    /// late.</summary>
     private void CollectIfDue(long storeBytes)
     {
         // Reading the working set from the OS is slow, and unnecessary while most of the budget is free.

@@ -403,7 +403,8 @@ internal sealed class NodeHost : IAsyncDisposable
             }
             catch (StorageIoException hanging)
             {
-                // A thread still waits for the disk. Closing the log could hang too, and the directory must stay locked while that thread may write.
+                // A thread is still blocked on the disk, so leave everything open. Closing the log could hang too, and the directory must stay locked in case
+                // the thread resumes writing.
                 Fail(hanging);
                 return;
             }

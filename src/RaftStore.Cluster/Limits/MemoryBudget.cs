@@ -1,7 +1,8 @@
 namespace RaftStore.Cluster.Limits;
 
 /// <summary>Divides a node's memory, <c>--max-memory</c>, among everything that can grow. <c>docs/capacity.md</c> has the same table for operators.</summary>
-/// <remarks>The store's share is guaranteed. The other shares are rarely all full at once, so a small budget overcommits them.</remarks>
+/// <remarks>The store's share is guaranteed. With a small budget, the other shares add up to more than the remaining memory; they are rarely all full at
+/// once.</remarks>
 /// <param name="totalBytes">The whole budget.</param>
 internal sealed class MemoryBudget(long totalBytes)
 {
@@ -38,8 +39,8 @@ internal sealed class MemoryBudget(long totalBytes)
     /// <summary>Limits the memory of large responses that clients have not read yet.</summary>
     public MemoryLimiter Responses { get; } = new(totalBytes / 16);
 
-    /// <summary>Limits the memory of changes that watches read from history. The stall timeout is long, because a watch also holds its permit while waiting for
-    /// <see cref="Responses"/>.</summary>
+    /// <summary>Limits the memory of changes that watches read from history. The stall timeout is long, because a watch may hold a permit from this limiter
+    /// while it waits for one from <see cref="Responses"/>.</summary>
     public MemoryLimiter Watches { get; } = new(totalBytes / 16, stallTimeoutMs: 20_000);
 
     /// <summary>The memory for new changes that are queued for slow watches, in bytes.</summary>

@@ -12,7 +12,7 @@ internal interface IEvictable
 
 /// <summary>One share of the <see cref="MemoryBudget"/>. Code that is about to hold memory for a client acquires a permit first. Thread-safe.</summary>
 /// <remarks>An owner, such as a connection, gets another permit only if it holds fewer bytes than are still free (the dynamic threshold of Choudhury and Hahne,
-/// 1998). A permit larger than a quarter of the share does not count against the share. Only one owner at a time may hold such permits. A stalled owner is
+/// 1998). Permits larger than a quarter of the capacity are granted in addition to the capacity, but to only one owner at a time. A stalled owner is
 /// evicted if other owners are waiting.</remarks>
 /// <param name="capacityBytes">The size of the share.</param>
 /// <param name="stallTimeoutMs">How long an <see cref="IEvictable"/> may take to send <see cref="MinProgressBytes"/> while other owners wait.</param>
@@ -34,7 +34,7 @@ internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 300
     /// <summary>The size of the share, in bytes.</summary>
     public long CapacityBytes => capacityBytes;
 
-    /// <summary>The largest permit, in bytes. Such a permit always fits the largest value plus its previous value, in any encoding.</summary>
+    /// <summary>The largest permit, in bytes. It is large enough for two values of the maximum size (a new and a previous value), in any encoding.</summary>
     public long MaxPermitBytes => Math.Max(2 * capacityBytes, 68 << 20);
 
     /// <summary>The total size of all granted permits, in bytes.</summary>

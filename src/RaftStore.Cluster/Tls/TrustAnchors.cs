@@ -28,7 +28,7 @@ public static class TrustAnchors
         options.CertificateChainPolicy = PolicyFor(authorities);
         if (authorities.Any(authority => authority.Subject != authority.Issuer))
         {
-            // Use a callback only for an intermediate CA, because a callback removes the details from the TLS error.
+            // Set a validation callback only if an intermediate CA is trusted: with a callback, TLS errors no longer say why validation failed.
             options.RemoteCertificateValidationCallback = (_, _, chain, errors)
                 => (errors & ~SslPolicyErrors.RemoteCertificateChainErrors) == SslPolicyErrors.None && FaultsOf(chain) == X509ChainStatusFlags.NoError;
         }

@@ -11,7 +11,7 @@ internal sealed class FrameSplitter : IDisposable
     /// <summary>Bytes in a chunk: small enough to stay off the large-object heap, which is collected only with the oldest generation.</summary>
     public const int ChunkBytes = 64 << 10;
 
-    /// <summary>The longest frame that shares a chunk. A longer frame is received directly into its own buffer.</summary>
+    /// <summary>The longest frame that is received into a shared buffer (a chunk). A longer frame is received directly into its own buffer.</summary>
     public const int MaxSharedFrameBytes = 16 << 10;
 
     /// <summary>The initial buffer size for a long frame. The buffer fits an ordinary frame: 256 KiB of entries and a header. For a longer frame, the buffer

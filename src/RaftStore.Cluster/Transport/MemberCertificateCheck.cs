@@ -25,7 +25,7 @@ internal sealed class MemberCertificateCheck(PeerTransport transport, PeerSocket
             return true;
         }
 
-        // All waiting connections share one round of probes, so unknown nodes can neither trigger extra probes nor lock out a member.
+        // All waiting connections share one round of probes, so a flood of connections cannot cause extra probes or starve a real member.
         if (_asking.TryEnter(limits.ConnectTimeoutMs))
         {
             try
@@ -53,7 +53,7 @@ internal sealed class MemberCertificateCheck(PeerTransport transport, PeerSocket
             IEnumerable<Member> others = transport.Newest.Members.Where(member => member.Id != transport.Self.Id);
             _heard = [.. others.SelectMany(member => transport.AddressesOf(member).Select(address => Ask(member, address)).OfType<Configuration>().Take(1))];
 
-            // Cache the responses, so that a member whose handshake timed out can reconnect in time.
+            // A slow round can make a member's handshake time out. Cache the responses long enough for that member's next attempt to use them.
             _nextRoundMs = Environment.TickCount64 + (2 * limits.RedialMaxMs);
         }
     }

@@ -66,7 +66,7 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
 
             if (response.Refusal == HandshakeRefusal.Target && transport?.Members.IsMember(new NodeId(request.SenderId)) == true)
             {
-                // The sender has not applied a membership change yet. It expects the former member that had this node's name or address.
+                // The sender has not applied a membership change yet. It is trying to reach a former member that had this node's name or address.
                 sockets.Meter.CountHandshakeRefused();
                 return;
             }
@@ -114,7 +114,7 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
     /// <exception cref="HandshakeException">The certificate does not belong to the sender.</exception>
     private HandshakeResponse Respond(PeerSocket socket, HandshakeRequest request, PeerTransport? transport, IBootstrapHandler? bootstrap)
     {
-        // An initial member has no id yet, so it is found by name. Later the id must match too, because another member may reuse the name.
+        // During the bootstrap, members have no ids, so look up the sender by name. Afterwards, match both id and name, because names can be reused.
         Member? known = transport is null ? null : _members!.FindKnown(request);
         string? address = request.Channel == HandshakeChannel.Bootstrap ? bootstrap?.AddressOf(request.SenderName) : known?.PeerAddress;
         socket.CheckIsOf(request.SenderName, address ?? request.PeerAddress);

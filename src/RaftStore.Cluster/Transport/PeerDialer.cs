@@ -9,7 +9,7 @@ namespace RaftStore.Cluster.Transport;
 /// <param name="statusOf">Returns the text to log after a node's id.</param>
 internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel channel, Func<NodeId, string> statusOf, OutgoingConnectionOptions setting)
 {
-    /// <summary>The delay before retrying with the new certificates, in milliseconds. The peer may get the new CA later than this node.</summary>
+    /// <summary>The delay before retrying a failed handshake with new certificates, in milliseconds. The peer may not trust the new CA yet.</summary>
     private const int TrialPauseMs = 5000;
 
     private TlsCredentials? _credentials;
@@ -72,7 +72,7 @@ internal sealed class PeerDialer(PeerIdentity self, Member peer, PeerChannel cha
             return;
         }
 
-        // Log at debug level, unless this is the control channel and the peer has finished bootstrapping.
+        // Only the control channel reports failures above debug level. A peer that is still bootstrapping is expected to refuse connections.
         _lastError = e.Message;
         if (channel != PeerChannel.Control || e is HandshakeException { Refusal: HandshakeRefusal.Forming })
         {

@@ -6,8 +6,8 @@ namespace RaftStore.Cluster.Transport;
 internal sealed record PeerLimits
 {
     /// <summary>The maximum number of concurrent handshakes. Above the limit, the oldest connection is closed. The limit lets every member of a large cluster
-    /// reconnect all channels at once, but bounds the memory that other callers can use. A member's handshake takes milliseconds, so the oldest connection
-    /// belongs to an idle non-member.</summary>
+    /// reconnect all channels at once, but bounds the memory that other callers can use. A member's handshake takes milliseconds, so the oldest unfinished
+    /// handshake is unlikely to be a member's.</summary>
     public const int MaxHandshakes = 32;
 
     /// <summary>The longest frame that the calling thread may send directly if nothing is queued. Copying such a frame into the kernel costs less than waking
@@ -47,7 +47,7 @@ internal sealed record PeerLimits
     public int LingerCheckMs { get; init; } = 5000;
 
     /// <summary>Memory for long frames from non-members, not counting the first <see cref="FrameSplitter.MaxFirstBytes"/> of each frame. The limit fits two
-    /// frames of maximum length, because an unknown node may be the leader.</summary>
+    /// frames of maximum length, because the sender may be a leader that this node does not yet know as a member.</summary>
     public const long MaxNonMemberFrameBytes = 2L * PeerFrames.MaxLengthBytes;
 
     /// <summary>The longest frame accepted on a channel. Only entries and forwarded writes need the full length. The other channels only need to fit the
@@ -57,7 +57,7 @@ internal sealed record PeerLimits
     /// <summary>The capacity of a channel's send queue, in bytes. Frames that do not fit are dropped, and the core resends them. An empty queue accepts a frame
     /// of any size.</summary>
     /// <remarks>Control: over ten thousand heartbeats, far more than needed. Bulk: twice the core's limit on in-flight bytes per follower, so that the core's
-    /// limit applies first. The other half is for forwarded requests. Snapshot: sixteen chunks, enough for the snapshot worker at any send rate.</remarks>
+    /// limit applies first. The spare capacity is for forwarded requests. Snapshot: sixteen chunks, enough for the snapshot worker at any send rate.</remarks>
     public static int MaxQueueBytes(PeerChannel channel) => channel switch
     {
         PeerChannel.Control => 1 << 20,

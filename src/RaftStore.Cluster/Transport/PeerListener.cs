@@ -168,7 +168,7 @@ internal sealed class PeerListener : IDisposable
         }
         catch (OutOfMemoryException e)
         {
-            // There is not enough memory for a frame with committed data. Fail the node, or the peer would reconnect and resend the frame forever.
+            // The frame does not fit in memory. Fail the node, because the peer would otherwise reconnect and resend the same committed data forever.
             _onFatal(e);
         }
         catch (Exception e)

@@ -9,7 +9,7 @@ namespace RaftStore.Cluster.Transport;
 /// connection.</summary>
 internal sealed class PeerSocket : IDisposable
 {
-    /// <summary>The maximum number of buffers in one send. Up to this number, the runtime does not allocate.</summary>
+    /// <summary>The maximum number of buffers in one send. A send with more buffers would make the runtime allocate memory.</summary>
     public const int MaxGather = 16;
 
     private readonly Socket _socket;

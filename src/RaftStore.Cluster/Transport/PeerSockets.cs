@@ -7,7 +7,7 @@ namespace RaftStore.Cluster.Transport;
 /// <summary>Opens and accepts a node's peer connections. Counts them, and encrypts them if the node has certificates.</summary>
 internal sealed class PeerSockets(PeerMeter meter, TlsFiles? certificates = null)
 {
-    /// <summary>The maximum divisor of the connect timeout. The timeout is divided among the addresses of a host name.</summary>
+    /// <summary>The connect timeout is divided among the addresses of a host name, but each address gets at least 1/MaxShares of it.</summary>
     private const int MaxShares = 4;
 
     /// <summary>Counts connections and bytes.</summary>

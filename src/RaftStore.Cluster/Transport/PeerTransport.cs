@@ -8,10 +8,10 @@ namespace RaftStore.Cluster.Transport;
 
 /// <summary>The network of one running node: three channels to every other member, and the connections that other members open. This class and the types that
 /// its connections share are thread-safe.</summary>
-/// <remarks> A connection carries frames in one direction only, from the node that opened it. So two nodes can dial each other at the same time without
-/// choosing a connection to keep. Each direction can fail independently. The configuration decides who the members are. A removed member stays connected for a
-/// while, so that it learns of its removal. An unknown node of the same cluster is also served, because it may be a new member and this node's log may be
-/// behind (<see cref="MemberCertificateCheck"/>). </remarks>
+/// <remarks> A connection carries frames in one direction only, from the node that opened it. If two nodes dial each other at the same time, both connections
+/// are kept. Each direction can fail independently. The configuration decides who the members are. A removed member stays connected for a while, so that it
+/// learns of its removal. An unknown node of the same cluster is also served, because it may be a new member and this node's log may be behind
+/// (<see cref="MemberCertificateCheck"/>). </remarks>
 internal sealed class PeerTransport : IPeerTransport, IDisposable
 {
     private const int Channels = 3;
@@ -103,7 +103,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
             {
                 if (configuration.IsMember(link.Peer.Id))
                 {
-                    // A new leader may have overwritten the entry that removed this member.
+                    // A removed peer can become a member again if a new leader overwrites the uncommitted removal entry.
                     link.LeftMs = -1;
                 }
                 else if (!link.IsNonMember && link.LeftMs < 0)

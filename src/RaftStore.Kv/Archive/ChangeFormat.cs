@@ -11,7 +11,7 @@ namespace RaftStore.Kv.Archive;
 /// <param name="Changes">The number of changes; 0 if only users or settings changed.</param>
 public sealed record ChangeHeader(long AfterRevision, long Revision, long AppliedIndex, long TimeMs, long Keys, long Changes);
 
-/// <summary>The bytes of a list of archived changes. The surrounding file and its checksums belong to another project.</summary>
+/// <summary>The binary format of a list of archived changes. RaftStore.Backup defines the enclosing file and its checksums.</summary>
 /// <remarks>
 /// Little-endian:
 /// <code>

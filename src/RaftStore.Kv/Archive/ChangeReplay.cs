@@ -6,13 +6,14 @@ using RaftStore.Kv.Tables;
 namespace RaftStore.Kv.Archive;
 
 /// <summary>Rolls a store from a backup forward, by applying archived changes up to a revision or a time. Not thread-safe.</summary>
-/// <remarks>Keys get their original revisions, versions and leases, and each revision is applied whole. Users and settings come from the last list that is
-/// needed, but not from a list that was written after the last time. Renewals, locks and logins are not archived, and those in the backup may be outdated. So
-/// all locks and logins end, leases without keys end, and the other leases restart their time to live. History is dropped along the way, so the replay needs no
-/// more memory than a node.</remarks>
+/// <remarks>Keys get their original revisions, versions and leases, and each revision is applied whole. Users and settings come from the last applied list that
+/// was written no later than the target time. Lease renewals, locks and logins are not archived, so the backup's copies may be outdated. The replay therefore
+/// removes all locks, all logins and all leases without keys, and renews the remaining leases. History is dropped along the way, so the replay needs no more
+/// memory than a node.</remarks>
 public sealed class ChangeReplay
 {
-    /// <summary>The time to live of a lease that had already ended when its key was archived: long enough for an operator to look at the key.</summary>
+    /// <summary>The time to live used if a lease ended before its key was archived, so that the real value is unknown. It gives an operator time to inspect the
+    /// key.</summary>
     internal const long UnknownTtlMs = 10 * 60_000;
 
     /// <summary>Memory is reclaimed after this many revisions.</summary>
@@ -23,7 +24,8 @@ public sealed class ChangeReplay
     private readonly long _lastRevision;
     private readonly long _lastTimeMs;
 
-    // The store has all changes up to this revision. Its own revision is lower if the last revisions changed no key, and may be later than the last time.
+    // The store has all changes up to this revision. The store's revision can be lower, because it is not advanced over trailing revisions that changed no key
+    // if those might be later than the target time.
     private long _covered;
 
     /// <summary>Prepares a store that nobody else uses.</summary>
@@ -45,12 +47,12 @@ public sealed class ChangeReplay
         EndRevision(publishes: true);
     }
 
-    /// <summary>The last entry of the original cluster whose users and settings the store has.</summary>
+    /// <summary>The log index in the original cluster at which the store's users and settings were captured.</summary>
     public long AppliedIndex { get; private set; }
 
-    /// <summary>Applies the changes that the store lacks, up to the last revision or time. Reads the list to its end, and publishes the result.</summary>
-    /// <returns>False if the list goes beyond the last revision, or has a change after the last time. No further list may be applied then. A list that was
-    /// only written after the last time does not end the replay: its writer may have been cut off from earlier changes.</returns>
+    /// <summary>Applies the changes that the store lacks, up to the target revision or time. Reads the list to its end, and publishes the result.</summary>
+    /// <returns>False if the list goes beyond the target revision, or has a change after the target time; the caller must not apply further lists. The time at
+    /// which the list was written does not end the replay: a partitioned node can write a list late and still lack earlier changes.</returns>
     /// <exception cref="FormatException">The list is invalid, begins after the store's revision, or belongs to another history. The store is useless.
     /// </exception>
     public bool Apply(ChangeReader changes)
@@ -78,7 +80,7 @@ public sealed class ChangeReplay
 
                 EndRevision(publishes: _state.AppliedIndex % ReclaimInterval == 0);
 
-                // The changes may need the newer rules.
+                // A list written after the target time is used too if it has a newer rules version, because its changes may depend on that version.
                 if (isInTime || changes.Tables.Get<RulesTable>().Version > _state.Rules)
                 {
                     UseTables(changes);

@@ -1,6 +1,6 @@
 namespace RaftStore.Kv.Auth;
 
-/// <summary>The operations that a permission allows on keys.</summary>
+/// <summary>The key operations that a permission grants.</summary>
 [Flags]
 public enum KeyAccess : byte
 {

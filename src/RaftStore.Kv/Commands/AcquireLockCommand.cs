@@ -74,7 +74,8 @@ public readonly record struct AcquireLockCommand(string Name, string Owner, long
             ? null : "a claim has a wrong owner, time to live or ticket";
     }
 
-    /// <remarks>If the owner already has a claim, the command resets the TTL of the claim's lease. That changes when the lease's keys expire.</remarks>
+    /// <remarks>If the owner already has a claim, the command resets the TTL of the claim's lease. This affects the expiry of the lease's keys, so the caller
+    /// also needs permission to renew the lease.</remarks>
     bool ICommand<AcquireLockCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => LockClaim.IsAllowed(Name, permissions)
         && (state is not { Rules: >= RulesVersion.V2 } || state.Locks.Find(Name, Owner) is not { } own || state.MayControlLease(own.Lease, permissions));
 
@@ -105,7 +106,8 @@ public readonly record struct AcquireLockCommand(string Name, string Owner, long
             return entry.Unchanged(KvStatus.TooManyLeases);
         }
 
-        // The queue is ordered by lease id, so the new id must be above the last claim's. That id may be high, because clients can choose lease ids.
+        // The queue is ordered by lease id, so the new id must be above the last claim's. The last claim's id may exceed the usual index-based id, because ids
+        // that clients have chosen are skipped.
         long lease = Math.Max(state.AppliedIndex * GrantLeaseCommand.IdsPerEntry, queue.LastLease + 1);
         LockClaim added = new(Name, Owner, state.Leases.FreeIdFrom(lease), Ticket, Token: 0);
         if (!state.HasCapacityFor(added.StoredBytes + LeasesView.StoredBytesEach))

@@ -19,8 +19,8 @@ internal sealed class AppliedEntry(KvState state)
     /// <summary>The result for the proposer. The entry's remaining work may still replace this result.</summary>
     internal KvResult Result { get; set; }
 
-    /// <summary>True once a transaction has passed the quota check for all its puts. The puts must not be checked again: the transaction's deletes add
-    /// tombstones, which could make a second check fail.</summary>
+    /// <summary>True once a transaction has passed the quota check for all its puts. The individual puts then skip the check, which could otherwise fail midway
+    /// because the transaction's deletes add tombstones.</summary>
     internal bool HasCheckedQuota { get; set; }
 
     /// <summary>The remaining budget for returning range items inline in the result.</summary>

@@ -108,7 +108,7 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
         KeyRange range = Range;
         long count = state.Versions.Count(range, ChangeId.Latest);
 
-        // Transactions are checked against this limit up front. Do not check again, because the transaction's puts may have added keys.
+        // A transaction was checked against MaxRangeKeys before it began. A second check could fail midway, because its puts may have added keys.
         if (!entry.HasCheckedQuota && count > state.Limits.MaxRangeKeys)
         {
             return entry.Unchanged(KvStatus.RangeTooLarge);

@@ -18,7 +18,8 @@ namespace RaftStore.Kv.Commands;
 /// </remarks>
 public readonly record struct GrantLeaseCommand(long Id, long TtlMs, bool IsSession = false) : ICommand<GrantLeaseCommand>, IKvCommand
 {
-    /// <summary>Each entry creates fewer leases than this. New lease ids start at the entry's index times this number, which makes collisions rare.</summary>
+    /// <summary>The number of lease ids set aside for each log entry. An entry's ids start at its index times this number, so they are rarely in use
+    /// already.</summary>
     internal const int IdsPerEntry = 1024;
 
     private const byte SessionFlag = 1;

@@ -36,7 +36,8 @@ internal interface ICommand<TSelf>
 
     /// <summary>Whether a caller may send the command. The check covers all data in the result, and both branches of a transaction.</summary>
     /// <param name="permissions">The caller's permissions. This method is skipped for an unrestricted caller.</param>
-    /// <param name="state">The state to be changed. Null before the command is in the log; checks that depend on the state then pass.</param>
+    /// <param name="state">The state to be changed. Null when the command is checked before it is proposed; checks that need the state are then
+    /// skipped.</param>
     bool IsAllowed(AccountPermissions permissions, KvState? state);
 
     /// <summary>Executes the command, or refuses it before anything has changed.</summary>

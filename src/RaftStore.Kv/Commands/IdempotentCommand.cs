@@ -94,7 +94,7 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
         IdempotencyRecord? found = state.Results.Find(key, forgottenMs);
         if (found is null && key.Account != 0 && state.Results.Find(key with { Account = 0 }, forgottenMs) is { } old && old.Digest == digest)
         {
-            // The first attempt came before the upgrade to rules version 2.
+            // This is a retry of a command from before rules version 2, when all results were stored under account 0.
             found = old;
         }
 
@@ -139,7 +139,7 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
     {
         entry.Result = CommandList.Find(command)!.Apply(command, entry);
 
-        // Any remaining work of the inner command runs at this yield.
+        // Yield, so that the inner command finishes before its result is stored.
         yield return null;
         if (entry.Result.Status is not (KvStatus.QuotaReached or KvStatus.TooManyLeases or KvStatus.Forbidden or KvStatus.Unauthenticated))
         {

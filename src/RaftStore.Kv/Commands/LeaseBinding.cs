@@ -48,8 +48,8 @@ public readonly record struct LeaseBinding
     /// <summary>True if the key moves to an existing lease.</summary>
     internal bool IsMove(KeyLookupResult was) => Kind == LeaseBindingKind.Existing && was.Live?.Stamp.Lease != Number;
 
-    /// <summary>Whether the caller may attach a key to this lease. This requires permission to renew the lease. Renewing needs write access to all attached
-    /// keys, so an unauthorized caller could otherwise block renewals by attaching its own key.</summary>
+    /// <summary>Whether the caller may attach a key to this lease. The caller must be allowed to renew the lease. Otherwise anyone could block renewals by
+    /// attaching a key that the lease's holder cannot write, because renewing needs write access to all attached keys.</summary>
     internal bool IsAllowed(AccountPermissions permissions, KvState state) =>
         Kind != LeaseBindingKind.Existing || state.MayControlLease(Number, permissions);
 
@@ -70,7 +70,8 @@ public readonly record struct LeaseBinding
         };
     }
 
-    /// <summary>How many leases the put adds to the account: 0 or 1. A key's new single-key lease replaces its old one.</summary>
+    /// <summary>How many leases the put adds to the account: 0 or 1. It is 0 if the put creates no lease, or replaces a single-key lease of the same
+    /// account.</summary>
     /// <param name="leases">All leases.</param>
     /// <param name="account">The account that puts the key.</param>
     /// <param name="was">The key's state before the put.</param>

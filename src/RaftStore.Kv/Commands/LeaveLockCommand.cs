@@ -62,7 +62,7 @@ public readonly record struct LeaveLockCommand(long Lease, long Ticket, bool Rel
             return entry.Unchanged(KvStatus.Done) with { Version = claim.Token };
         }
 
-        // A node sends this command with the cluster's permissions, so the command must not delete keys. The keys stay until their lease ends.
+        // This command bypasses the client's permissions, so it must not delete keys. If the lease has keys, end only the claim and keep the lease.
         KvLease lease = state.Leases.Find(Lease)!;
         if (state.Rules >= RulesVersion.V2 && lease.KeySet.Count > 0)
         {

@@ -18,7 +18,7 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
     private readonly List<Segment?> _segments = [];
     private readonly Stack<int> _freeNumbers = new();
 
-    // Moved records tend to be long-lived. They go into a separate segment, which then rarely needs cleaning.
+    // Records that defragmentation moves tend to be long-lived. They get a separate segment, which rarely needs to be defragmented again.
     private Segment? _headForNew;
     private Segment? _headForMoved;
     private Segment? _emptying;

@@ -11,7 +11,7 @@ internal struct AbbreviatedKeys()
     private int _count;
     private HeadArray _heads;
 
-    /// <summary>True if all heads begin with the same two bytes, so the prefix could be longer.</summary>
+    /// <summary>True if the common prefix could be extended, because all keys also share the two bytes that follow it.</summary>
     internal readonly bool IsPrefixTooShort => (_heads[0] ^ _heads[_count - 1]) <= ushort.MaxValue;
 
     /// <summary>The entries that need a full comparison with the key. Earlier entries are smaller than the key, and later entries are larger.</summary>

@@ -130,7 +130,8 @@ internal sealed class InnerNode : IndexNode
 
     internal List<IndexNode> Children { get; } = [];
 
-    /// <summary>A separator is usually the shortest prefix that separates two keys. Between two versions of one key, it is the key plus a change id.</summary>
+    /// <summary>A separator is usually the shortest prefix that separates two keys. If the boundary falls between two versions of the same key, the separator
+    /// is the whole key plus a change id.</summary>
     internal List<(byte[] Key, ChangeId Id)> Separators { get; } = [];
 
     internal override void PrefetchParts()

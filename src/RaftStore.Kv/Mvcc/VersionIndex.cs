@@ -84,7 +84,8 @@ internal sealed class VersionIndex(Arena arena)
         return new IndexCursor(leaf, low);
     }
 
-    /// <summary>Like <see cref="Seek"/>, but normalized, and faster for a nearby target. The target must be at or after the normalized cursor.</summary>
+    /// <summary>Like <see cref="Seek"/>, but faster if the target is near <paramref name="from"/>, which must not be past the target. Both
+    /// <paramref name="from"/> and the result are normalized: they are at the end of a leaf only if it is the last leaf.</summary>
     internal IndexCursor SeekFrom(IndexCursor from, ReadOnlySpan<byte> key, ChangeId id)
     {
         for (int i = 0; i < NearSlots; i++, from = from.Next)
@@ -125,7 +126,7 @@ internal sealed class VersionIndex(Arena arena)
     }
 
     /// <summary>Changes a slot. Cursors stay valid.</summary>
-    /// <param name="revision">The revision that changes the slot's state; 0 if the state is unchanged.</param>
+    /// <param name="revision">The revision that superseded the slot's version; 0 if the version's state (live, tombstone or superseded) is unchanged.</param>
     internal static void Replace(IndexCursor at, IndexSlot slot, long revision = 0)
     {
         AddToCounts(at.Leaf, 0, slot.LiveCount - at.Slot.LiveCount, revision);

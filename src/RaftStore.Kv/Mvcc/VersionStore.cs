@@ -77,7 +77,7 @@ internal sealed class VersionStore : IDisposable
     /// <param name="likelyLeaf">A hint, which may be any current or former node of the index; see <see cref="VersionIndex.FindLeaves"/>.</param>
     internal KeyLookupResult Find(ReadOnlySpan<byte> key, IndexNode? likelyLeaf = null)
     {
-        // The leaf is only a hint. But if the key falls between two of its slots, the leaf must be the right one.
+        // The hinted leaf may be wrong. Use it only if the key falls between two of its slots, which proves that the key belongs there.
         IndexCursor after = likelyLeaf is LeafNode { Count: > 1 } leaf && Index.SeekIn(leaf, key, ChangeId.Latest) is { Position: > 0, HasSlot: true } inside
             ? inside : Index.Seek(key, ChangeId.Latest);
         return new KeyLookupResult(after, VersionBefore(after, key));
@@ -115,7 +115,8 @@ internal sealed class VersionStore : IDisposable
     }
 
     /// <summary>The position of the first event after a change.</summary>
-    /// <param name="key">Breaks ties among events with the same id: only larger keys count as later. If the key is empty, all such events are skipped.</param>
+    /// <param name="key">Events whose id equals <paramref name="id"/> count as later only if their key is greater than this key. If empty, none of them counts
+    /// as later.</param>
     internal long FindEventAfter(ChangeId id, ReadOnlySpan<byte> key = default)
     {
         long low = Events.Start;
@@ -195,7 +196,8 @@ internal sealed class VersionStore : IDisposable
             return;
         }
 
-        // Pack revision, order and address into one number, so that sorting dereferences no pointers. Events with ordinal 0 stay in key order.
+        // Pack revision, order and address into one number, so that sorting dereferences no pointers. Before rules version 3 every ordinal is 0, so such events
+        // keep their current order, which is by key.
         using NativeSegment scratch = new((int)(Events.End * 2 * sizeof(long)));
         Span<UInt128> events = MemoryMarshal.Cast<byte, UInt128>(scratch.Bytes);
         for (int i = 0; i < events.Length; i++)

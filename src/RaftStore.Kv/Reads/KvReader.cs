@@ -59,7 +59,7 @@ public sealed class KvReader : IDisposable
 
     internal ReaderKind Kind { get; }
 
-    /// <summary>Increases each time a check finds that this reader pins compacted versions; see <see cref="ReaderRegistry"/>.</summary>
+    /// <summary>The penalty count for pinning compacted versions. <see cref="ReaderRegistry"/> expires the reader when the count reaches a limit.</summary>
     internal int Strikes { get; set; }
 
     internal VersionStore Store => _isDisposed ? throw new ObjectDisposedException(nameof(KvReader)) : View.Versions;
@@ -140,8 +140,8 @@ public sealed class KvReader : IDisposable
         return true;
     }
 
-    /// <summary>Opens another reader of the same view, to be used only for listing changes. The new reader pins only the changes after the given revision, and
-    /// none before <see cref="FirstChange"/>.</summary>
+    /// <summary>Opens another reader of the same view, to be used only for listing changes. The new reader pins the changes from <paramref name="revision"/> +
+    /// 1 or from <see cref="FirstChange"/>, whichever is later.</summary>
     public KvReader KeepChangesAfter(long revision) => new(View, Kind, Math.Max(FirstChange, revision + 1));
 
     /// <summary>Every key, ordered by mod revision. The keys are copied and sorted once; the values are read during enumeration.</summary>

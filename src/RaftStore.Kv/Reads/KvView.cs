@@ -27,18 +27,19 @@ public sealed class KvView
     /// <summary>The oldest readable revision.</summary>
     public long CompactedRevision => Summary.CompactedRevision;
 
-    /// <summary>False until the first compaction. A compaction at revision 0 also counts.</summary>
+    /// <summary>True if the store has ever been compacted, even at revision 0.</summary>
     public bool IsCompacted => CompactedRevision > 0 || Table<CompactionView>().Count > 0;
 
-    /// <summary>The oldest revision from which all changes can be listed. Usually this is <see cref="CompactedRevision"/>. The value is one higher if the
-    /// compacted revision's changes were discarded. That happens if they overwrote many megabytes, or if this node has since loaded a snapshot.</summary>
+    /// <summary>The oldest revision from which all changes can be listed. Usually this is <see cref="CompactedRevision"/>. It is the next revision if the
+    /// compacted revision's own changes are no longer available, either because they overwrote many megabytes or because this node has loaded a snapshot since
+    /// the compaction.</summary>
     public long WatchableRevision => Math.Max(CompactedRevision, FirstChange);
 
     /// <summary>The oldest revision whose changes this view still has. A compaction drops old changes gradually, so this revision may be below
     /// <see cref="WatchableRevision"/>.</summary>
     public long FirstChange => Summary.DroppedRevision + (HasDroppedRevision ? 0 : 1);
 
-    /// <summary>A counter of key changes with an arbitrary start. Only the difference between two views of the same store is meaningful.</summary>
+    /// <summary>A running count of key changes. Only the difference between two views of the same store is meaningful.</summary>
     public long ChangeCount { get; }
 
     /// <summary>The last applied entry.</summary>
@@ -62,7 +63,7 @@ public sealed class KvView
     /// <summary>The size of history in bytes, as limited by <see cref="KvLimits.MaxHistoryBytes"/>.</summary>
     public long HistoryBytes { get; }
 
-    /// <summary>True if the last write that needed space exceeded the quota, and no space has been freed since. This flag is not replicated.</summary>
+    /// <summary>True from the time the quota refuses a write until space is freed or a write that needs space succeeds. This flag is not replicated.</summary>
     public bool IsFull { get; }
 
     /// <summary>True if the changes of the dropped revision can still be listed.</summary>
@@ -94,8 +95,8 @@ public sealed class KvView
     /// <summary>The permissions of the view's reader.</summary>
     internal AccountPermissions Permissions { get; private set; } = AccountPermissions.All;
 
-    /// <summary>Opens a read scope on this view. This races with compaction, which may already have reclaimed the view's versions. There is no race on the
-    /// apply thread, or while another reader of the view is open. Elsewhere, prefer <see cref="Store.KvStore.OpenReader"/>.</summary>
+    /// <summary>Opens a read scope on this view. This is safe on the apply thread, or while another reader of the view is open. Otherwise the view's versions
+    /// may already have been compacted and reclaimed, so prefer <see cref="Store.KvStore.OpenReader"/>.</summary>
     public KvReader OpenReader(ReaderKind kind = ReaderKind.Client) => new(this, kind, FirstChange);
 
     /// <summary>The same view with restricted permissions, which are checked before any key is looked up.</summary>

@@ -16,10 +16,11 @@ public enum ReaderKind
 /// <summary>The open readers of a store. A version is not reclaimed while an open reader may read it. Thread-safe.</summary>
 internal sealed class ReaderRegistry
 {
-    /// <summary>A reader that pins compacted versions expires at this many strikes. Each check that finds no progress adds one strike.</summary>
+    /// <summary>A client's reader expires after this many consecutive checks find it idle and pinning compacted versions. Each such check counts as one
+    /// strike.</summary>
     private const int MaxStrikes = 8;
 
-    /// <summary>How many strikes a reader gets per check while memory is low.</summary>
+    /// <summary>While memory is low, each check counts as this many strikes, even if the reader is not idle.</summary>
     private const int StrikesIfShort = 4;
 
     private readonly LinkedList<KvReader> _open = [];

@@ -129,7 +129,7 @@ public sealed class KvSnapshotLoader
 
     private static FormatException Invalid(FormattableString why) => new(FormattableString.Invariant(why));
 
-    // A part may be empty, so several parts can complete without new input.
+    // Loop, because the next part may have length 0 and so be complete already.
     private void TakeFullParts()
     {
         while (_filledBytes == _wantedBytes && _part != SnapshotSection.End)

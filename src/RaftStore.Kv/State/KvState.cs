@@ -7,14 +7,14 @@ namespace RaftStore.Kv.State;
 /// <summary>The apply thread's mutable copy of the replicated state: the versions, their history, and their totals. The commands themselves are implemented in
 /// <c>Commands</c>.</summary>
 /// <remarks>History is a list of events in revision order, one for each version after the dropped revision. Dropping revision R makes R the oldest readable
-/// revision, and removes the versions that R replaced. R's tombstones are removed too, because from R onwards a deleted key reads like a missing key. Each node
+/// revision, and removes the versions that R replaced. The tombstones written at R are removed too, because they no longer hide any older version. Each node
 /// reclaims the memory later (<see cref="Store.KvStore.Reclaim"/>). This class must not depend on when memory is reclaimed.
 /// <para>A compaction request only advances the compacted revision. The revisions between the dropped and the compacted revision are the backlog. No view can
 /// read the backlog, but it counts towards the state's hash and size until it is dropped.</para>
 /// <para>Each entry drops a limited number of events, called its share; <see cref="MayDrop"/> decides which events are eligible. The share is the number of
 /// events that the entry created, plus <see cref="SpareTrims"/>, plus <see cref="TrimsPerMs"/> per millisecond of cluster time since the previous entry. A
-/// large backlog thus shrinks gradually, leaving most of the apply thread's time for writes. Revisions are dropped whole. If a revision exceeds the share,
-/// later entries drop fewer events. Since rules version 3, an entry also drops enough history to fit its own writes.</para>
+/// large backlog thus shrinks gradually, leaving most of the apply thread's time for writes. An entry always drops whole revisions. If it exceeds its share by
+/// doing so, the excess is deducted from the shares of later entries. Since rules version 3, an entry also drops enough history to fit its own writes.</para>
 /// </remarks>
 #pragma warning disable CA1001 // KvStore disposes of the versions, once their readers have ended.
 internal sealed class KvState
@@ -24,14 +24,16 @@ internal sealed class KvState
     /// batch of a thousand entries drops at most a thousand extra events.</summary>
     internal const int SpareTrims = 1;
 
-    /// <summary>How many events are dropped per millisecond of cluster time. At 1 to 4 µs each, this takes up to a tenth of the apply thread's time.</summary>
+    /// <summary>How many events are dropped per millisecond of cluster time. Dropping one takes 1 to 4 µs, so this rate uses up to about a tenth of the apply
+    /// thread's time.</summary>
     internal const int TrimsPerMs = 32;
 
-    /// <summary>An entry drops events in proportion to the time since the previous entry. That time is capped at this many milliseconds. With
-    /// <see cref="TrimsPerMs"/>, the cap equals about a thousand events, or a few milliseconds of work.</summary>
+    /// <summary>The maximum elapsed time that counts towards an entry's share, in milliseconds. Multiplied by <see cref="TrimsPerMs"/>, this is about a
+    /// thousand events, which take a few milliseconds to drop.</summary>
     internal const int TrimWindowMs = 32;
 
-    /// <summary>Since rules version 3, dropping an event costs this many units of the share. Dropping a create event frees nothing, so it costs 1.</summary>
+    /// <summary>Since rules version 3, an entry's share is counted in units, and dropping an event costs this many. An event that created a key costs only 1
+    /// unit, because dropping it frees no version.</summary>
     private const int PartsPerTrim = 16;
 
     private VersionTotals _totals;
@@ -108,14 +110,14 @@ internal sealed class KvState
 
     internal long CompactedRevision { get; private set; }
 
-    /// <summary>Everything up to this revision is dropped; never above <see cref="CompactedRevision"/>.</summary>
+    /// <summary>The revision up to which history has been dropped. It never exceeds <see cref="CompactedRevision"/>.</summary>
     internal long DroppedRevision { get; private set; }
 
     /// <summary>True if readers still see the events of the dropped revision, so that a watch can start there. False if keeping those events would pin too much
     /// memory outside the quota. Not part of the replicated state.</summary>
     internal bool HasDroppedRevision { get; private set; }
 
-    /// <summary>How many events earlier entries have dropped beyond their share. The next entry may drop that many fewer.</summary>
+    /// <summary>How many events earlier entries have dropped beyond their share. This excess is deducted from the next entry's share.</summary>
     internal long OwedTrims { get; private set; }
 
     internal long AppliedIndex { get; private set; }
@@ -149,7 +151,8 @@ internal sealed class KvState
         : Revision - oldest.ModRevision >= Limits.MinHistoryRevisions && Limits.HistoryAgeMs != KvLimits.None ? CompactionBlocker.Time
         : CompactionBlocker.Nothing;
 
-    /// <summary>Cluster time until the oldest event is old enough to drop, in milliseconds; 0 if no wait is needed or history is empty.</summary>
+    /// <summary>Milliseconds of cluster time until the oldest event reaches <see cref="KvLimits.HistoryAgeMs"/>; 0 if it already has, or if history is
+    /// empty.</summary>
     internal long HistoryAgeLeftMs => OldestEvent is { } oldest ? Math.Max(0, oldest.Stamp.ClusterTimeMs + Limits.HistoryAgeMs - ClusterTimeMs) : 0;
 
     private bool IsV3 => Rules >= RulesVersion.V3;
@@ -163,7 +166,7 @@ internal sealed class KvState
 
     /// <summary>True if the quota allows a write.</summary>
     /// <param name="bytes">The bytes that the write stores.</param>
-    /// <param name="growthBytes">The increase in <see cref="LiveBytes"/> (rules version 3 and later); null if equal to <c>bytes</c>.</param>
+    /// <param name="growthBytes">How much the write increases <see cref="LiveBytes"/>; defaults to <c>bytes</c>. Used since rules version 3.</param>
     internal bool HasCapacityFor(long bytes, long? growthBytes = null)
     {
         if (Limits.IsReadOnly || (IsV3 && growthBytes <= 0))
@@ -266,7 +269,7 @@ internal sealed class KvState
     {
         Versions.EndUnsorted();
 
-        // A revision is dropped whole, even beyond the share.
+        // Finish dropping the current revision, even if the entry's share is used up.
         while (OldestEvent is { } oldest
             && (oldest.ModRevision == DroppedRevision || (_share > 0 && MayDrop(oldest)) || (IsV3 && IsHistoryTooLarge && UsedBytes > _usedBytesBefore)))
         {
@@ -288,7 +291,7 @@ internal sealed class KvState
             Steps++;
         }
 
-        // Cap the debt, so that one large drop does not delay the next compaction for long.
+        // Cap the excess that is charged to later entries, so that dropping one large revision does not stall compaction for long.
         OwedTrims = Math.Clamp(-_share, 0, IsV3 ? 1000L * TrimsPerMs * PartsPerTrim : long.MaxValue);
         return true;
     }

@@ -15,7 +15,7 @@ internal sealed record StateSummary
     /// <summary>History has been dropped up to this revision.</summary>
     internal required long DroppedRevision { get; init; }
 
-    /// <summary>How many events earlier entries have dropped beyond their share. The next entry may drop that many fewer.</summary>
+    /// <summary>How many events earlier entries have dropped beyond their share. This excess is deducted from the next entry's share.</summary>
     internal required long OwedTrims { get; init; }
 
     /// <summary>The last applied entry.</summary>

@@ -71,7 +71,8 @@ internal record struct VersionTotals
         }
     }
 
-    /// <summary>Hashes a version's replicated data. The ordinal is packed into another field, so ordinal 0 gives the same hash as older builds.</summary>
+    /// <summary>Hashes a version's replicated data. The ordinal shares a field with the key length, so a version with ordinal 0 has the same hash as in builds
+    /// that had no ordinals.</summary>
     private static UInt128 Hash(in KvItemSpan version)
     {
         VersionMetadata stamp = version.Stamp;

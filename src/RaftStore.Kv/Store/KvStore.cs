@@ -75,7 +75,8 @@ public sealed class KvStore : IDisposable
     /// <summary>The condition that automatic compaction is waiting for. Apply thread only.</summary>
     public CompactionBlocker CompactionBlocker => _state.CompactionBlocker;
 
-    /// <summary>The cluster time until the oldest revision is old enough to drop, in milliseconds; 0 if no wait is needed. Apply thread only.</summary>
+    /// <summary>Milliseconds of cluster time until the oldest revision reaches <see cref="KvLimits.HistoryAgeMs"/>; 0 if it already has. Apply thread
+    /// only.</summary>
     public long HistoryAgeLeftMs => _state.HistoryAgeLeftMs;
 
     /// <summary>True if there are leases. Apply thread only.</summary>
@@ -187,7 +188,8 @@ public sealed class KvStore : IDisposable
     }
 
     /// <summary>Opens a read scope on the latest view. Thread-safe.</summary>
-    /// <param name="continued">An open reader to continue from. If it belongs to this store, the new reader inherits its access to older changes.</param>
+    /// <param name="continued">A previous reader that is still open. If it belongs to this store, the new reader can list changes as far back as the previous
+    /// one.</param>
     /// <returns>Null once the store is disposed.</returns>
     public KvReader? OpenReader(ReaderKind kind = ReaderKind.Client, KvReader? continued = null)
     {

@@ -99,7 +99,7 @@ public sealed class AuthView : TableView
         IsEnabled = isEnabled;
         Content = content;
 
-        // No node proposes two accounts with the same number or token. If an entry does contain duplicates, the first account wins.
+        // No node proposes two accounts with the same number or token. Should duplicates occur anyway, lookups return the first account.
         _byNumber = new Lazy<ImmutableSortedDictionary<long, CachedAccount>>(() =>
             Accounts.DistinctBy(account => account.Number).ToImmutableSortedDictionary(account => account.Number, account => new CachedAccount(account, this)));
         _bySecret = new Lazy<ImmutableSortedDictionary<string, AuthAccount>>(() =>

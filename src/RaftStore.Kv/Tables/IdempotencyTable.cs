@@ -16,7 +16,7 @@ internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
     /// <summary>The memory overhead of each result in addition to its record, in bytes.</summary>
     private const long ObjectBytes = 256;
 
-    /// <summary>How many expired results each idempotent command may evict. The command adds only one result, so the table shrinks.</summary>
+    /// <summary>How many expired results each idempotent command may evict. A command adds only one result, so eviction outpaces growth.</summary>
     private const int ForgottenAtOnce = 8;
 
     /// <summary>Maximum number of settled results that one command evicts. The rest are evicted when they expire.</summary>
@@ -36,7 +36,7 @@ internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
     internal long ExtraBytes => _results.Count * ObjectBytes;
 
     /// <summary>True if the table accepts no more keys from this account. Anonymous callers (account 0) may fill the whole table.</summary>
-    /// <param name="quotaBytes">The store's quota. Records may use 1/16 of the quota (at least 1 MiB), and so may their object overhead.</param>
+    /// <param name="quotaBytes">The store's quota. The records and their memory overhead are each limited to 1/16 of it, or to 1 MiB if that is more.</param>
     internal bool IsFullFor(long account, long quotaBytes = long.MaxValue)
     {
         long maxBytes = Math.Clamp(quotaBytes / 16, 1 << 20, MaxBytes);
@@ -110,13 +110,13 @@ internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
         return true;
     }
 
-    /// <summary>An account's limit equals the free capacity (the dynamic threshold of Choudhury and Hahne, 1998), so one account takes at most half. Every
-    /// account is also guaranteed a small share. These shares can grow the table to twice its <paramref name="capacity"/>.</summary>
+    /// <summary>An account may use only as much as is still free, so it can fill at most half of the table (the dynamic threshold of Choudhury and Hahne,
+    /// 1998). Every account also gets a small minimum, even in a full table, so the table can reach twice its <paramref name="capacity"/>.</summary>
     private static long ShareOf(long capacity, long used) => Math.Max(capacity - used, capacity / AuthView.MaxRecords);
 
     private void Remove(IdempotencyRecord result)
     {
-        // The session may have ended, and another account may have reused its lease id.
+        // Check the owner: if the session has ended, its lease id may now belong to another account.
         if (SessionKey.Parse(result.Key.Text) is { } key && leases.Find(key.Session) is { } session
             && (result.Key.Account == 0 || session.Owner == 0 || session.Owner == result.Key.Account))
         {

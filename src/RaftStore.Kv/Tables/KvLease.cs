@@ -33,7 +33,8 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleK
     /// <summary>The encoding in snapshots and the state hash: 1 for a single-key lease, 2 for a session, otherwise 0.</summary>
     internal uint Kind => IsSingleKey ? 1U : IsSession ? 2U : 0;
 
-    /// <summary>For a lease that serves as a session: idempotency keys up to this sequence number are settled, so a late retry must not be executed.</summary>
+    /// <summary>The session's highest settled sequence number. Results up to this number may have been discarded, so late retries of those writes must not be
+    /// executed.</summary>
     internal long SettledUpTo { get; init; }
 
     /// <summary>The lease's sort time in the expiry queue; see <see cref="LeaseTable"/>. Not part of the replicated state.</summary>

@@ -2,12 +2,13 @@ using System.Collections.Immutable;
 
 namespace RaftStore.Kv.Tables;
 
-/// <summary>All leases. A key refers to its lease, and a lease lists its keys. Snapshots store only the key's reference.</summary>
+/// <summary>All leases. A key refers to its lease, and a lease lists its keys. Snapshots store only each key's lease id; the lists are rebuilt on
+/// loading.</summary>
 /// <remarks>A lease expires once its TTL has passed since its last renewal. Clients cannot renew while there is no leader, so each new leader extends all
 /// leases. The table records the time of this extension, and no lease ends during the grace period that follows (<see cref="LeaseExtension"/>).
-/// <para>An extension does not rebuild the expiry queue, so a lease's queued time may be earlier than its real expiry, but never later. If the first lease's
-/// queued time is too early, the lease is requeued. Otherwise it is the next lease to expire. All nodes therefore expire the same leases in the same order,
-/// although their queues may differ.</para></remarks>
+/// <para>An extension does not rebuild the expiry queue, so a lease's queued time may be earlier than its real expiry, but never later. The lease at the head
+/// of the queue is requeued if its queued time is out of date; otherwise it is the next to expire. All nodes therefore expire the same leases in the same
+/// order, although their queues may differ.</para></remarks>
 internal sealed class LeaseTable : StateTable
 {
     private readonly SortedSet<(long QueuedExpiryMs, long Id)> _order = [];
@@ -99,7 +100,7 @@ internal sealed class LeaseTable : StateTable
         }
     }
 
-    /// <summary>Removes a lease. Its keys stay, and keep the stale lease id until they are next changed.</summary>
+    /// <summary>Removes a lease. Its keys are not deleted, and still carry the removed lease's id until they are next changed.</summary>
     internal void Remove(KvLease lease)
     {
         _order.Remove((lease.QueuedExpiryMs, lease.Id));
@@ -138,7 +139,7 @@ internal sealed class LeaseTable : StateTable
     }
 
     /// <summary>Moves a key from one lease to another; 0 stands for no lease.</summary>
-    /// <returns>False if there is no lease <paramref name="to"/>.</returns>
+    /// <returns>False if the lease with id <paramref name="to"/> does not exist.</returns>
     internal bool Move(ReadOnlySpan<byte> key, long from, long to)
     {
         if (from == to)
@@ -174,7 +175,7 @@ internal sealed class LeaseTable : StateTable
 
     internal override bool TryRestore(ReadOnlySpan<byte> record)
     {
-        // The record of the leader's extension comes first. The leases follow in the order of their ids.
+        // The first record, if present, says when a new leader last extended all leases. The leases follow in the order of their ids.
         if (!LeasesView.TryRead(record, out LeaseExtension leader, out KvLease? lease) || (lease is null ? Term > 0 || Count > 0 : lease.Id <= _lastRestored))
         {
             return false;

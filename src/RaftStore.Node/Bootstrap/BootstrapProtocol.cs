@@ -10,20 +10,21 @@ namespace RaftStore.Node.Bootstrap;
 /// persists "forming c".</item>
 /// <item>An initial member that learns c from the coordinator persists "forming c". Its next status message confirms c.</item>
 /// <item>Once every initial member has confirmed c, the coordinator persists "formed".</item>
-/// <item>If a member is forming c and meets a formed node of c, the member persists "formed". The formed node proves that all members have confirmed c.</item>
+/// <item>If a member is forming c and meets a formed node of c, the member persists "formed". This is safe because no node is formed until all members have
+/// confirmed c.</item>
 /// </list>
 /// <para>Only a formed node votes. <b>Why two formed clusters never both have a quorum:</b> let c be formed. The coordinator of c was formed first, after every
 /// initial member was durably forming c. Let c' be another formed cluster with an overlapping list. Every initial member of c' was once durably forming c'. No
-/// such member was formed at that time, because "formed" is final. A member that is forming c' has left c and cannot return. Only messages from an earlier run
-/// of the coordinator could propose c again, and such messages are not trusted (<see cref="BootstrapPeer"/>). So a member that confirmed c' is never formed in
-/// c. If no disk was lost, the coordinator of c is such a member. Then c was never formed, which is a contradiction. Now suppose that the coordinator lost its
-/// disk. If the coordinator was the only formed member, c had a single vote, and a quorum needs at least two. If another member was also formed, that member
-/// reports "formed", and c' never begins.</para>
-/// <para><b>Crashes:</b> a coordinator that restarts while forming continues with the same c. This is safe because c belongs to one list and one coordinator.
-/// So unless a disk is lost, only one id ever exists. If the list was changed meanwhile, the coordinator picks a new id, which is safe by the argument
-/// above.</para>
-/// <para><b>Lost disks:</b> an initial member that is not formed stops if it finds its own name in another formed cluster. The member may have lost its disk
-/// after voting under its old id.</para>
+/// such member was formed at that time, because "formed" is final. A member that is forming c' has left c for good: only a message from an earlier run of the
+/// coordinator could propose c again, and members ignore such messages (<see cref="BootstrapPeer"/>). So a member that confirmed c' is never formed in c. If no
+/// disk was lost, the coordinator of c is such a member. Then c was never formed, which is a contradiction. Now suppose that the coordinator lost its disk. If
+/// the coordinator was the only formed member, c had a single vote, and a quorum needs at least two. If another member was also formed, that member reports
+/// "formed", and c' never begins.</para>
+/// <para><b>Crashes:</b> a coordinator that restarts while forming continues with the same c. An id is tied to one member list and one coordinator, so a list
+/// only ever gets one id unless a disk is lost. If the list has changed at the restart, the coordinator picks a new id, which the argument above covers as
+/// c'.</para>
+/// <para><b>Lost disks:</b> if a member that is not yet formed finds its own name in another formed cluster, it stops. It may have voted in that cluster and
+/// then lost its disk.</para>
 /// </remarks>
 public sealed class BootstrapProtocol
 {
@@ -157,8 +158,8 @@ public sealed class BootstrapProtocol
         Met = [.. _others.Where(IsMet).Select(other => other.Member.Name)],
     };
 
-    /// <summary>The cluster id that this node has durably confirmed for its list of initial members. A confirmation describes the past, so it stays valid while
-    /// another identity is being written.</summary>
+    /// <summary>The cluster id that this node has durably confirmed for its list of initial members. It reflects the last completed write, even while a new
+    /// identity is being written.</summary>
     private ClusterId ConfirmedCluster =>
         _identity is not null && InitialCluster.AreEqual(_identity.InitialMembers, _initialMembers)
             ? _identity.Cluster

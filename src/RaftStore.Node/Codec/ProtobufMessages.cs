@@ -50,7 +50,7 @@ public static class ProtobufMessages
     }
 
     /// <summary>Decodes a message that <see cref="WireModel"/> knows; null if the bytes are malformed.</summary>
-    /// <remarks>The library reports malformed bytes with exceptions of four types.</remarks>
+    /// <remarks>The protobuf library throws one of four exception types for malformed input; this method catches them all.</remarks>
     public static T? TryParse<T>(ReadOnlySpan<byte> bytes)
         where T : class
     {

@@ -12,7 +12,8 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
     /// clusters. They cost a few dozen bytes per second per member.</summary>
     private const int ReportMs = 1000;
 
-    /// <summary>How many recent indexes to track. Other members may be ahead, so the limit is twice the number of hashes that a node records.</summary>
+    /// <summary>For how many applied indexes the members' hashes are kept. This is twice the number of hashes that one node records, to leave room for reports
+    /// from members that are ahead.</summary>
     private const int MaxIndexes = 2 * KvStore.MaxRecordedHashes;
 
     private readonly SortedDictionary<long, HashVotes> _votes = [];

@@ -131,7 +131,8 @@ internal sealed class StateRepair : LoopComponent
                 return;
             }
 
-            // If a snapshot is due, repair instead. The log must not grow forever, but a snapshot of this state would spread the corruption.
+            // When a snapshot is due, start a repair. The log must be truncated eventually, but a snapshot of the local state would preserve and spread the
+            // corruption.
             if (_isRequested || (_scheduler.IsDue && _context.Core.IsInContactWithLeader))
             {
                 Fetch();
@@ -147,7 +148,7 @@ internal sealed class StateRepair : LoopComponent
 
         if (_context.NowMs - _lastActivityMs >= RestartMs)
         {
-            // Applying resumes in this iteration, and the next tick restarts the repair.
+            // The transfer has stalled. Resume applying entries now; the next tick starts the repair again.
             _context.Core.IsApplyPaused = false;
             _status = default;
         }

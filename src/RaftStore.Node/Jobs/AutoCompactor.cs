@@ -7,8 +7,8 @@ namespace RaftStore.Node.Jobs;
 /// are no writes, the leader appends empty entries until all history has expired. Event loop only.</summary>
 internal sealed class AutoCompactor(LoopContext context, JobProposer proposer, Applier applier) : LoopComponent
 {
-    /// <summary>The interval between entries that only drop history. The amount dropped is proportional to the time since the previous entry, up to 32 ms. A
-    /// longer interval would therefore compact more slowly.</summary>
+    /// <summary>The interval between entries that only drop history. An entry drops history in proportion to the time since the previous entry, but at most 32
+    /// ms of that time count. A longer interval would therefore slow down compaction.</summary>
     private const int DropIntervalMs = 32;
 
     /// <summary>The minimum interval between entries that only advance the time. History may be kept a second longer than necessary.</summary>
@@ -21,7 +21,7 @@ internal sealed class AutoCompactor(LoopContext context, JobProposer proposer, A
     {
         if (applier.Last.Index != _seenIndex)
         {
-            // The entry that was just applied has already dropped history, so no empty entry is needed yet.
+            // Every applied entry drops expired history, so restart the wait for the next empty entry.
             _seenIndex = applier.Last.Index;
             _seenMs = context.NowMs;
             return;

@@ -15,7 +15,7 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
     /// expire at once.</summary>
     private const int MinWork = 16;
 
-    /// <summary>When expiry is overdue, the per-entry limit grows by one lease or key for each interval of this length.</summary>
+    /// <summary>An entry may expire one extra lease or key for every this many milliseconds that expiry is overdue.</summary>
     private const int OverdueMsPerWork = 8;
 
     private long _seenIndex = -1;
@@ -34,7 +34,8 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
             return;
         }
 
-        // The new entry's cluster time decides what expires. The estimate below is a lower bound, because the last entry was sealed before it was applied.
+        // Estimate the current cluster time as the last applied entry's time plus the time since it was applied. The estimate may be low, which only delays
+        // expiry.
         long idleMs = context.NowMs - _seenMs;
         long overdueMs = applier.ClusterTimeMs + idleMs - store.ExpiryMs(context.Core.Term);
         if (overdueMs >= 0 || (store.HasLeases && idleMs >= TimeIntervalMs))

@@ -6,10 +6,11 @@ namespace RaftStore.Node.Jobs;
 /// <summary>Asks the members which <see cref="RulesVersion"/> they support. On the leader of a new cluster, it also raises the version to
 /// <see cref="NodeOptions.BootstrapRulesVersion"/>. Only an operator raises the version further, because doing so prevents a downgrade. Event loop
 /// only.</summary>
-/// <remarks>All members, learners included, must respond in the same round. An older response proves nothing: the member may have been rolled back.</remarks>
+/// <remarks>All members, learners included, must respond in the same round. Responses from earlier rounds do not count, because a member may have been
+/// downgraded since.</remarks>
 internal sealed class RulesUpgrader(LoopContext context, PeerRpc rpc, JobProposer proposer) : LoopComponent
 {
-    /// <summary>The interval between polls of the members. The interval is short, because even a new cluster starts at rules version 1.</summary>
+    /// <summary>The interval between polls of the members. It is short so that a new cluster, which starts at rules version 1, is upgraded quickly.</summary>
     private const int IntervalMs = 100;
 
     private readonly RulesVersion _target = (RulesVersion)Math.Min((int)context.Options.BootstrapRulesVersion, (int)context.Options.MaxRulesVersion);

@@ -6,10 +6,12 @@ internal sealed class LogState
     /// <summary>A record's header and padding, plus the batch's own header.</summary>
     private const int RecordOverheadBytes = 128;
 
-    /// <summary>The maximum shortfall to record. Without this limit, one oversized value could block small writes for a long time.</summary>
+    /// <summary>The maximum size that <see cref="RecordShortfall"/> records. Without this limit, one huge value that did not fit could block small writes for a
+    /// long time.</summary>
     private const long MaxShortfallBytes = 1 << 20;
 
-    /// <summary>The disk counts as nearly full once the log can grow by only this many segments. Writes need that space while a snapshot is written.</summary>
+    /// <summary>The disk counts as nearly full once the log can grow by only this many segments. The log uses these segments for new entries while a snapshot
+    /// is being written.</summary>
     private const int SegmentsAhead = 4;
 
     private readonly LogWriter _writer;
@@ -54,7 +56,7 @@ internal sealed class LogState
     /// <summary>The durations of the last writes.</summary>
     public SyncLatencyWindow SyncLatencyWindow { get; } = new();
 
-    /// <summary>True while the log's thread is preallocating space. Entries that do not fit can wait for the new space.</summary>
+    /// <summary>True while the log's thread is preallocating space. Entries that do not fit yet can wait until it finishes.</summary>
     public bool IsPreallocating { get; private set; }
 
     /// <summary>True if the log has space for the pending writes plus this many bytes, without using the reserve. If not, the bytes may fit once the pending
@@ -63,8 +65,8 @@ internal sealed class LogState
     /// <param name="freesSpace">True for commands that shrink the store. Such commands may use half of the reserve.</param>
     public bool HasSpaceFor(long bytes, bool freesSpace = false) => Leaves(freesSpace ? _reserveBytes / 2 : _reserveBytes, bytes);
 
-    /// <summary>Returns how many leading batches fit in the log. A follower may use three quarters of its reserve; a leader uses at most half. Once the leader
-    /// learns that this follower is short of space, the leader sends only commands that free space. Other entries may already be in flight.</summary>
+    /// <summary>Returns how many leading batches fit in the log. A follower may use three quarters of the log's reserve, whereas a leader uses at most half.
+    /// The extra quarter is for entries that the leader sent before it learned that this follower is short of space.</summary>
     public int CountThatFits(ImmutableArray<EntryBatch> batches)
     {
         int count = 0;
@@ -85,12 +87,13 @@ internal sealed class LogState
         return count;
     }
 
-    /// <summary>Records that this many bytes did not fit even with no writes pending. The disk counts as full until that much space is free.</summary>
+    /// <summary>Records the size of a write that did not fit in the log, although no other writes were pending. The disk counts as full until the write would
+    /// fit.</summary>
     public void RecordShortfall(long bytes) => _shortfallBytes = Math.Max(_shortfallBytes, Math.Min(bytes, MaxShortfallBytes));
 
     /// <summary>Maximum log space that a batch or command of the given length may take.</summary>
-    /// <remarks>Each record has a header. If a record does not fit in the current segment, the rest of the segment is wasted. The reserve covers this waste for
-    /// small records; large records count twice.</remarks>
+    /// <remarks>Each record has a header. If a record does not fit in the current segment, the rest of the segment is wasted. To allow for this waste, a large
+    /// record counts as twice its length. For small records, the log's reserve absorbs the waste.</remarks>
     public static long CostOf(long bytes) => RecordOverheadBytes + (bytes > EntryBatch.SealBytes ? 2 * bytes : bytes);
 
     /// <summary>Passes a request to the log's thread and returns at once.</summary>
@@ -134,7 +137,7 @@ internal sealed class LogState
     /// <summary>Polls the free space. Log completions normally report the free space, but they stop while the node refuses all writes.</summary>
     public void RefreshSpace() => Reserved(_writer.ReservedBytes, _writer.IsPreallocating);
 
-    /// <summary>The minimum number of log bytes that a snapshot of the current state would free. Only whole segments are deleted.</summary>
+    /// <summary>A lower bound on the log bytes that a new snapshot would free. It excludes one segment, because only whole segments are deleted.</summary>
     public long PurgeableBytes => Math.Max(0, LengthBytes - _writer.SegmentBytes);
 
     /// <summary>Keeps this many bytes free for snapshots. If the disk is nearly full, the log also releases its spare space.</summary>
@@ -158,7 +161,7 @@ internal sealed class LogState
     /// followers.</summary>
     public void Purge(long index, long neededAfter)
     {
-        // Pending requests may report the log length from before the purge. Ignore that length, or it would trigger another snapshot.
+        // Ignore the log length that pending requests report: it may predate the purge, and would trigger another snapshot.
         _purgedAfter = _newest;
         LengthBytes = 0;
         _writer.RequestPurge(index, neededAfter);

@@ -4,8 +4,8 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Membership;
 
-/// <summary>Executes admin requests from this node and from other members. The leader changes members and transfers leadership; any member repairs its own
-/// state. If an earlier change is in progress, a new change is retried until its deadline. Event loop only.</summary>
+/// <summary>Executes admin requests from this node and from other members. Membership changes and leadership transfers run on the leader; a repair runs on the
+/// member being repaired. If an earlier change is in progress, a new change is retried until its deadline. Event loop only.</summary>
 internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepair repair) : LoopComponent
 {
     /// <summary>The maximum number of tasks. Further requests from other members are refused. Admin requests are rare, so a low limit is enough.</summary>
@@ -186,7 +186,8 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
 
     private void RetryLater(AdminTask task) => task.NotBeforeMs = context.NowMs + context.Options.Raft.HeartbeatIntervalMs;
 
-    // The core refused the change, perhaps because the first attempt succeeded. No change is pending, so the core's configuration is committed.
+    // Checks whether the core refused a retried change because an earlier attempt succeeded. No change is pending here, so the core's configuration is
+    // committed.
     private AdminOutcome? FindEarlierSuccess(AdminAction action)
     {
         Configuration members = context.Core.Configuration;

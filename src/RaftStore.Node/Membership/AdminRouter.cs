@@ -6,7 +6,8 @@ namespace RaftStore.Node.Membership;
 /// <summary>Routes local admin requests: to <see cref="AdminExecutor"/> if this node is responsible, otherwise to the leader or to the member under repair. A
 /// request that has to wait for a leader is retried until its deadline. Event loop only.</summary>
 /// <remarks> If the leader is lost, the change is retried with the next leader. This is safe because a request is valid for only one term. Once the new leader
-/// commits its first entry, no further entry of an earlier term can commit. So either the change is already done, or the new leader starts it. </remarks>
+/// commits its first entry, no further entry of an earlier term can commit. At that point the earlier attempt has either committed or never will, so the change
+/// cannot take effect twice. </remarks>
 internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderless, PeerRpc rpc, AdminExecutor executor) : LoopComponent
 {
     /// <summary>The maximum number of pending requests. Admin requests are rare, so a low limit is enough.</summary>

@@ -56,6 +56,7 @@ internal sealed record ForwardQuery(NodeId From, NodeId To, long Term, IReadOnly
 /// <summary>The outcomes of forwarded commands.</summary>
 internal sealed record ForwardResponse(NodeId From, NodeId To, long Term, IReadOnlyList<ForwardedResult> Results) : Message(From, To, Term)
 {
-    /// <summary>The sender's applied index, which covers these commands. The value is 0 (omitted) if some member may be too old to decode this field.</summary>
+    /// <summary>The sender's applied index, which is at least the index of every applied command in this response. The value is 0 (omitted) if some member may
+    /// be too old to decode this field.</summary>
     public long AppliedIndex { get; init; }
 }

@@ -60,7 +60,7 @@ public sealed record HandshakeResponse
     [ProtoMember(13)]
     public ImmutableArray<InitialClusterMember> InitialMembers { get; init; } = [];
 
-    /// <summary>True if the acceptor's choice of initial members is firm. A firm choice changes only if other nodes disagree.</summary>
+    /// <summary>True if the acceptor has settled on its <see cref="InitialMembers"/>, and will change them only if other nodes disagree.</summary>
     [ProtoMember(14)]
     public bool Firm { get; init; }
 

@@ -150,7 +150,7 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
         _pendingId = null;
         _retryDelay.Begin(context.Core, context.NowMs);
 
-        // The older reads go first.
+        // Requeue the reads of the failed ReadIndex ahead of the reads that arrived later.
         MoveAll(_waiting, _pending);
         (_pending, _waiting) = (_waiting, _pending);
     }

@@ -98,10 +98,10 @@ public static class NodeRecovery
 /// <summary>What a starting node is reading.</summary>
 public enum RecoveryStage
 {
-    /// <summary>The newest snapshot, measured in bytes.</summary>
+    /// <summary>The node is reading the newest snapshot. Progress is measured in bytes.</summary>
     Snapshot,
 
-    /// <summary>The log, measured in segments.</summary>
+    /// <summary>The node is reading the log. Progress is measured in segments.</summary>
     Log,
 }
 

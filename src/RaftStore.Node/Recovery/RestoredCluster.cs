@@ -19,7 +19,7 @@ public sealed record RestoredCluster(ClusterId Cluster, string Name, string Peer
     public const string BumpHelp = "Raise the revision by exactly N. Default: above every revision of the old cluster and of earlier restores, "
         + "which needs a correct clock.";
 
-    /// <summary>The only member's id. Ids must not be reused within a cluster, but this cluster is new.</summary>
+    /// <summary>The only member's id. Member ids start again at 1, because the restored cluster has a new cluster id.</summary>
     private static readonly NodeId OnlyMember = new(1);
 
     /// <summary>The command line that starts the member. A note about TLS is appended unless the member uses a loopback address.</summary>

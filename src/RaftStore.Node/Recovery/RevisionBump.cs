@@ -2,8 +2,8 @@ namespace RaftStore.Node.Recovery;
 
 /// <summary>Chooses the revision at which a store continues after a restore, a recovery or an import. Clients may still hold revisions, fencing tokens and
 /// lease ids from the abandoned history, so these numbers must never be reused.</summary>
-/// <remarks>The old history may have continued after the backup, and the same backup may have been restored before. This node has no record of either case, so
-/// the revision is derived from the wall clock. A later fork starts above all revisions of an earlier fork, unless the earlier fork averaged
+/// <remarks>The old history may have continued after the backup, and the same backup may have been restored before. This node cannot know which revisions were
+/// used, so it derives the new revision from the wall clock. The result exceeds all revisions of an earlier restore, unless that cluster averaged
 /// <see cref="RevisionsPerMs"/> revisions per millisecond or more.</remarks>
 public static class RevisionBump
 {
@@ -31,7 +31,7 @@ public static class RevisionBump
     /// <returns>Null if the result would exceed <see cref="BumpRevisionCommand.MaxRevision"/>, or the bump exceeds <see cref="MaxRequested"/>.</returns>
     public static long? Above(long last, long unixTimeMs, long? bump = null)
     {
-        // Even if the old revision is ahead of the clock, each fork must start at a different revision.
+        // If the old revision is ahead of the clock value, add the two, so that restores of the same backup still start at different revisions.
         long clock = Math.Max(MinClock, (unixTimeMs - EpochMs) * RevisionsPerMs);
         Int128 above = bump is null && clock > Math.Max(last, MinClock) ? clock : (Int128)last + (bump ?? clock);
         return above > BumpRevisionCommand.MaxRevision || bump > MaxRequested ? null : (long)above;

@@ -228,8 +228,8 @@ public sealed class Replica
     /// <summary>Runs one iteration of the event loop: handles every queued input, and applies committed entries for a few milliseconds. Event loop
     /// only.</summary>
     /// <param name="nowMs">Monotonic milliseconds.</param>
-    /// <param name="clock">The clock to read again after the inputs are dequeued. Otherwise, after a thread pause, a lease renewal could get a timestamp
-    /// earlier than its send time. Null if no time passes during an iteration.</param>
+    /// <param name="clock">Used to refresh the time after the inputs are dequeued. If the thread was paused, <paramref name="nowMs"/> is stale, and a lease
+    /// renewal could get a timestamp from before it was sent. Null if no time passes during an iteration.</param>
     /// <returns>True if there was anything to do.</returns>
     /// <exception cref="RaftInvariantException">A safety rule is broken: the node must stop (exit code 5).</exception>
     /// <exception cref="LostEntriesException">The disk has lost synced data: the node must stop (exit code 3).</exception>

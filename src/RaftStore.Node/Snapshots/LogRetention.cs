@@ -50,8 +50,8 @@ internal sealed class LogRetention(LoopContext context, LogState log)
         }
     }
 
-    /// <summary>The lowest index after which a follower still needs the log. For a follower that is receiving a snapshot, the snapshot's last index counts. A
-    /// follower that needs purged entries is ignored, because it will get a snapshot anyway.</summary>
+    /// <summary>Returns the index after which the log must be kept for followers. A follower that is receiving a snapshot needs the entries after that
+    /// snapshot. A follower that needs purged entries is ignored, because it will get a snapshot anyway.</summary>
     private long NeededAfter()
     {
         long index = long.MaxValue;

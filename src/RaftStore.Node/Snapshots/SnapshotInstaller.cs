@@ -11,7 +11,7 @@ internal sealed class SnapshotInstaller(
     SnapshotScheduler scheduler,
     SnapshotWorker worker) : LoopComponent
 {
-    /// <summary>The lowest index at which a received snapshot is useful. An older snapshot is behind either the applied state or this node's newest
+    /// <summary>The lowest index at which a received snapshot is useful. A snapshot below this index is older than the applied state or this node's newest
     /// snapshot.</summary>
     public long MinIndex => Math.Max(applier.StartedIndex, scheduler.LatestIndex);
 
@@ -43,8 +43,8 @@ internal sealed class SnapshotInstaller(
         }
     }
 
-    /// <summary>Replaces this node's corrupt state with the leader's snapshot. The snapshot is at least as recent as the old state. The log changes only if the
-    /// snapshot is beyond the commit index.</summary>
+    /// <summary>Replaces this node's corrupt state with the leader's snapshot. The snapshot is at least as recent as the old state. If this node has already
+    /// committed all of the snapshot's entries, the log stays unchanged.</summary>
     public void Replace(SnapshotReceivedEvent received)
     {
         SnapshotMetadata snapshot = received.Metadata;

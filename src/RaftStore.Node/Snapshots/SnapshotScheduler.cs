@@ -14,14 +14,14 @@ internal sealed class SnapshotScheduler : LoopComponent
     /// <summary>How long to wait before the next snapshot, so that the log can be purged and the disk checked again first.</summary>
     private const long SettleMs = 2_000;
 
-    /// <summary>How long to reserve disk space after an incoming snapshot did not fit. The sender retries within this time.</summary>
+    /// <summary>How long to reserve disk space after an incoming snapshot did not fit. This is long enough for the leader to retry the transfer.</summary>
     private const long IncomingReserveMs = 5_000;
 
     /// <summary>How often the event loop checks whether the next snapshot would still fit on the disk.</summary>
     private const long CheckIntervalMs = 50;
 
-    /// <summary>Multiplies the replay cost threshold during a burst of writes, such as an import. A snapshot would slow down the burst and immediately be out
-    /// of date.</summary>
+    /// <summary>Multiplies the replay cost threshold during a burst of writes, such as an import. A snapshot taken during a burst would slow down the writes
+    /// and soon be out of date.</summary>
     private const int BurstFactor = 4;
 
     /// <summary>Writes count as a burst if, at their current rate, a snapshot would be due within this many milliseconds.</summary>
@@ -97,8 +97,8 @@ internal sealed class SnapshotScheduler : LoopComponent
     /// <summary>True if the state has shrunk by more than an eighth since the last snapshot attempt, so a retry need not wait.</summary>
     private bool HasShrunk => _applier.Store is { } store && store.SnapshotBytes < _triedBytes - (_triedBytes / 8);
 
-    /// <summary>False until a newly joined node has applied a configuration entry. Until then, the member list is newer than the applied state and must not be
-    /// saved in a snapshot.</summary>
+    /// <summary>False until a newly joined node has applied a configuration entry. Until then, the node has only the member list that it received on joining.
+    /// That list is newer than the applied state, so a snapshot must not record it.</summary>
     private bool KnowsMembers => !_initialMembers.IsLearner(_context.Self) || !ReferenceEquals(_context.Core.AppliedConfiguration, _initialMembers);
 
     public override void Register(InputRouter inputs)
@@ -252,7 +252,7 @@ internal sealed class SnapshotScheduler : LoopComponent
     /// <summary>The disk space for a snapshot of this size.</summary>
     private SnapshotSpace SpaceFor(long stateBytes) => new(stateBytes, _latestBytes + _log.PurgeableBytes);
 
-    // Clear _saving only if it is this snapshot. A newer snapshot may have been started for a follower in the meantime.
+    // _saving may already refer to a newer snapshot that was started for a follower; keep it in that case.
     private void Ended(SnapshotMetadata metadata)
     {
         _saving = _saving?.Metadata.LastIncluded == metadata.LastIncluded ? null : _saving;

@@ -16,14 +16,15 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
     /// <summary>The sender probes a follower that has not responded for this long. A probe costs a few hundred bytes.</summary>
     private const long ProbeMs = 200;
 
-    /// <summary>The maximum delay between probes; the delay doubles with each probe. This limit also bounds the time to notice that the snapshot is
-    /// installed.</summary>
+    /// <summary>The maximum delay between probes; the delay doubles with each probe. The sender therefore learns within this time that the follower has
+    /// installed the snapshot.</summary>
     private const long MaxProbeMs = 1_000;
 
     /// <summary>The leader stops sending to a follower that is silent for this long. If the follower is alive, the core requests a snapshot again.</summary>
     private const long SilentMs = 30_000;
 
-    /// <summary>The leader stops sending to a follower that responds but makes no progress for this long. No snapshot takes this long to load.</summary>
+    /// <summary>The leader stops sending to a follower that responds but makes no progress for this long. The timeout is longer than a follower needs to load
+    /// any snapshot.</summary>
     private const long StuckMs = 600_000;
 
     // For each pending probe: how many bytes had been sent before the probe.

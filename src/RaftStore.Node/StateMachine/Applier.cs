@@ -18,8 +18,8 @@ internal sealed class Applier
     /// <summary>How many versions to write or drop before checking the clock again. Each takes 1 to 4 µs.</summary>
     public const int VersionsAtOnce = 64;
 
-    /// <summary>The minimum time budget for reclaiming memory in one iteration, in microseconds. So that reclaiming keeps up, the budget grows to twice the
-    /// time spent applying entries.</summary>
+    /// <summary>The minimum time budget for reclaiming memory in one iteration, in microseconds. Under load, the budget grows to twice the time spent applying
+    /// entries, so that memory is reclaimed fast enough.</summary>
     private const int MinReclaimUs = 100;
 
     private readonly LoopContext _context;
@@ -72,7 +72,8 @@ internal sealed class Applier
     /// <summary>The cluster time of the last visible batch, in milliseconds.</summary>
     public long ClusterTimeMs { get; private set; }
 
-    /// <summary>The last entry that is certain to become visible. A snapshot that replaces this state must include this entry.</summary>
+    /// <summary>The last index of the batch being applied, or of the last finished batch if none is in progress. A snapshot that replaces this state must
+    /// include this entry.</summary>
     public long StartedIndex => _batch?.LastIndex ?? _done.Index;
 
     /// <summary>True if there is something to apply, or memory to reclaim.</summary>
@@ -83,7 +84,8 @@ internal sealed class Applier
 
     private bool CanApply => _store is not null && (_batch is not null || (_core.NextToApply(_done.Index) is not null && !MustReclaim));
 
-    /// <summary>True if applying must wait because dropped versions fill the memory. Only the node's own snapshot can pin those versions for long.</summary>
+    /// <summary>True if applying must wait because dropped versions fill the memory. The wait is short, unless a snapshot that is being written still
+    /// references those versions.</summary>
     private bool MustReclaim => _store!.MemoryBytes > _context.Options.MaxStoreBytes && (_store.HasGarbage || _store.Reclaim(0, isMemoryShort: true));
 
     /// <summary>Applies the next entries for at most <see cref="SliceUs"/>. Each batch becomes visible atomically, before its writes are
@@ -139,7 +141,7 @@ internal sealed class Applier
         _isInEntry = false;
         _store = null;
 
-        // The dropped state may come from a snapshot whose installation has not been reported yet.
+        // If the dropped state was just installed from a snapshot, Apply must no longer report it as newly visible.
         _isReplaced = false;
 
         // Cancel all reads that still use the dropped state. They run on their own threads.
@@ -149,8 +151,8 @@ internal sealed class Applier
         return dropped;
     }
 
-    /// <summary>Installs the state of a snapshot. The snapshot's index must exceed the dropped state's index. The two may be equal if the dropped state was
-    /// corrupt.</summary>
+    /// <summary>Installs the state of a snapshot. The snapshot must be newer than the dropped state, or at least as new if it replaces a corrupt
+    /// state.</summary>
     public void Install(KvStore store, SnapshotMetadata metadata)
     {
         Invariant.Check(_store is null, $"a snapshot of {metadata.LastIncluded} cannot be installed before the state at {Last} is dropped");

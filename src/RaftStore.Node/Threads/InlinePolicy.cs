@@ -14,7 +14,8 @@ internal sealed class InlinePolicy
 
     private const double FullShare = 0.8;
 
-    /// <summary>Offloading ends below this load. The value is under half of <see cref="FullShare"/>, because offloading itself lowers the load.</summary>
+    /// <summary>Work runs inline again once the load falls below this value. Offloading itself lowers the load, so the value is less than half of
+    /// <see cref="FullShare"/> to prevent flapping.</summary>
     private const double LightShare = 0.35;
 
     private long _averageMicroseconds;

@@ -1,7 +1,7 @@
 namespace RaftStore.Node.Threads;
 
 /// <summary>Runs an action at a fixed interval on a thread of its own.</summary>
-/// <remarks>This costs one wake-up per call. A <see cref="Timer"/> costs several, on the timer thread and in the thread pool, and it is late while the pool is
+/// <remarks>A dedicated thread wakes up once per call. A <see cref="Timer"/> would wake several threads per call, and would fire late while the thread pool is
 /// busy.</remarks>
 public sealed class PeriodicThread : IDisposable
 {

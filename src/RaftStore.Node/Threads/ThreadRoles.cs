@@ -100,7 +100,7 @@ internal sealed class ThreadRoles(Func<long> nowMs)
         }
     }
 
-    /// <summary>Stops assigning roles. If the log role was already offered, the other thread still takes it.</summary>
+    /// <summary>Stops assigning roles. If log writes were already delegated, the other thread still performs them.</summary>
     public void End()
     {
         lock (_gate)

@@ -24,7 +24,7 @@ internal sealed class CompletionBatch
     /// <summary>How long continuations may run on the event loop's thread after an iteration. The rest go to the thread pool.</summary>
     public const int MaxInlineMs = 5;
 
-    /// <summary>How many callers share a work item. With a higher number, a large batch would not be spread over all processors.</summary>
+    /// <summary>The maximum number of callers that one work item resumes. It is low enough to spread a large batch over all processors.</summary>
     private const int WorkItemLength = 64;
 
     /// <summary>Maximum number of work items to keep for reuse.</summary>

@@ -18,7 +18,7 @@ internal sealed class ForwardDeduplicator
     /// <summary>How many recent ids to remember per sender. The window is far larger than any reordering in transit.</summary>
     private const int WindowIds = 1 << 16;
 
-    /// <summary>How many terms are remembered. A sender that is further behind gets no response and times out.</summary>
+    /// <summary>How many terms are remembered. A command for an older term gets no response and times out.</summary>
     private const int MaxTerms = 4;
 
     /// <summary>The maximum number of senders to remember across all terms. A restarted member counts as a new sender. Each sender takes 8 KiB.</summary>

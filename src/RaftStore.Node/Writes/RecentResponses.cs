@@ -7,7 +7,7 @@ namespace RaftStore.Node.Writes;
 internal sealed class RecentResponses
 {
     /// <summary>How many responses are kept. A member's ids are consecutive, so a response is evicted after this many newer responses. At 10,000 writes per
-    /// second eviction takes 0.4 s, which is twice the member's wait before a query.</summary>
+    /// second, a response stays cached for 0.4 s: twice as long as a member waits before asking for it again.</summary>
     public const int MaxResponses = 4096;
 
     /// <summary>The size limit for a cached response. A longer response, such as one with a key's previous value, is not cached. If such a response is lost,
@@ -37,7 +37,7 @@ internal sealed class RecentResponses
             return held;
         }
 
-        // If a later write has taken the slot, the requested write is old or was overtaken by thousands of writes. Report its outcome as unknown.
+        // If the slot holds a later write's response, the requested response may have been evicted, so report the outcome as unknown.
         return IsLater(held.Id, id) ? Unknown(id) : null;
     }
 

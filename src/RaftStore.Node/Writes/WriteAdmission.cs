@@ -14,7 +14,8 @@ internal sealed class WriteAdmission(LoopContext context, LogState log)
     /// <summary>Starts a new proposal.</summary>
     public void Begin()
     {
-        // The followers can commit without this node's disk, so pending log writes need a limit too. PendingBytes counts large values twice.
+        // Entries can commit and be applied before this node has written them, so limit pending log writes as well as unapplied bytes. PendingBytes is halved
+        // because it counts large values twice.
         _bytesLeft = context.Options.Raft.MaxUnappliedBytes - Math.Max(context.Core.UnappliedBytes, log.PendingBytes / 2);
         _logCost = 0;
         _isFirst = true;
@@ -48,7 +49,8 @@ internal sealed class WriteAdmission(LoopContext context, LogState log)
 
         if (neverFits || (!freesSpace && !(log.HasSpace && context.Core.HasCapacityOnMajority)))
         {
-            // If a majority has capacity, this leader is about to transfer leadership. A node that forwarded the write should not retry at once.
+            // A leader with a full disk transfers leadership if a majority has capacity. Refuse a forwarded write as Overloaded, because NoLeader would make
+            // its sender retry too soon.
             bool transfersLeadership = !freesSpace && !log.HasSpace && context.Core.HasCapacityOnMajority
                 && !context.Core.Configuration.IsSoleVoter(context.Self);
             return !transfersLeadership ? RefusalReason.DiskFull : write.IsLocal ? RefusalReason.NoLeader : RefusalReason.Overloaded;

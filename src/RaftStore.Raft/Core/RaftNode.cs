@@ -237,7 +237,7 @@ public sealed partial class RaftNode
         bool wasReset = _state.Install(snapshot);
         if (wasReset && _role is PreCandidate or Candidate)
         {
-            // The campaign's requests went to the voters of the old configuration.
+            // Abandon the campaign: its vote requests went to the voters of the configuration that the snapshot replaced.
             Become(new Follower(_state));
         }
 
@@ -292,7 +292,7 @@ public sealed partial class RaftNode
     }
 
     // Figure 2, rules for all servers: a higher term makes every node a follower. The election timer is not reset; otherwise a candidate that cannot win would
-    // delay other campaigns. A leader has no running election timer, so its timer starts here.
+    // delay other campaigns. The exception is a leader that steps down, because its timer was not running.
     private void EnterTerm(long term)
     {
         if (_role.Kind == RaftRole.Leader)

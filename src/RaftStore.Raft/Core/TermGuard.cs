@@ -10,7 +10,8 @@ namespace RaftStore.Raft.Core;
 /// <list type="bullet">
 /// <item>A member's term is accepted if normal elections could have reached that term.</item>
 /// <item>While there is a leader, an unknown sender cannot change this node's term or role. But the sender may be a new member that is not in this node's log
-/// yet, and may be the only node that can win an election (thesis §4.1). So the sender is accepted after a long time without a leader.</item> </list>
+/// yet, and may be the only node that can win an election (thesis §4.1). Such a sender is therefore accepted once this node has had no leader for a long
+/// time.</item> </list>
 /// </remarks>
 internal sealed class TermGuard(CoreState state)
 {
@@ -18,8 +19,8 @@ internal sealed class TermGuard(CoreState state)
     /// that was offline can still rejoin.</summary>
     public const long MaxTermsAhead = 1 << 20;
 
-    /// <summary>How far a non-member's term may exceed the highest term seen from a member. This node may adopt such a term. The limit is small, so that the
-    /// other members then still accept this node's messages.</summary>
+    /// <summary>How far a non-member's term may exceed the highest term seen from a member. The limit is far below <see cref="MaxTermsAhead"/>, so that the
+    /// other members still accept this node's messages if it adopts such a term.</summary>
     public const long MaxNonMemberTermsAhead = MaxTermsAhead / 64;
 
     /// <summary>The highest term accepted from a member. Terms from non-members are not recorded. Otherwise non-members could keep raising this node's term
@@ -32,7 +33,7 @@ internal sealed class TermGuard(CoreState state)
     {
         PreVoteRequest or VoteRequest => !state.Configuration.WasRemoved(message.From),
 
-        // A removed member may still transfer its leadership and acknowledge its own removal. It may not raise the term.
+        // A removed member may still transfer its leadership and acknowledge its own removal. Its messages must not raise this node's term.
         _ when state.IsRemoved(message.From) => message.Term == state.Term && (message is TimeoutNow || role.ExpectsResponsesFrom(message.From)),
         AppendEntries or Heartbeat or InstallSnapshot or TimeoutNow => true,
         _ => state.Configuration.IsMember(message.From) || role.ExpectsResponsesFrom(message.From),

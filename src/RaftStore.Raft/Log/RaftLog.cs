@@ -7,7 +7,8 @@ namespace RaftStore.Raft.Log;
 /// </remarks>
 internal sealed class RaftLog
 {
-    /// <summary>Fully replicated entries may use 1/32 of the catch-up window. They are kept in case the leader changes.</summary>
+    /// <summary>Entries that every follower already has may use 1/32 of the memory for lagging followers (the catch-up window). They are kept in case the
+    /// leader changes.</summary>
     private const int ReplicatedDivisor = 32;
 
     private readonly long _catchUpBytes;
@@ -176,8 +177,8 @@ internal sealed class RaftLog
 
     /// <summary>Evicts the oldest applied batches beyond the catch-up window. Only durable batches are evicted, so they can be reread from disk.</summary>
     /// <param name="durableIndex">The last entry in the log on disk.</param>
-    /// <param name="replicatedIndex">Every follower has the entries up to this index. Such entries may use only a small part of the window, because memory that
-    /// survives young-generation garbage collections costs several times its size.</param>
+    /// <param name="replicatedIndex">Every follower has the entries up to this index. Such entries are evicted early, because batches that survive
+    /// young-generation garbage collections grow the heap by several times their size.</param>
     public void Evict(long durableIndex, long replicatedIndex = 0)
     {
         long last = Math.Min(AppliedIndex, durableIndex);

@@ -21,7 +21,7 @@ public sealed record LearnerPromotion(NodeId Id) : MembershipChange;
 public sealed record MemberRemoval(NodeId Id, bool Force) : MembershipChange;
 
 /// <summary>Changes a member's name or addresses; a null argument leaves that field unchanged.</summary>
-/// <param name="Instance">Claims the id for a data directory; refused if another directory has claimed the id.</param>
+/// <param name="Instance">The data directory to bind the member's id to. The update is refused if the id is already bound to another directory.</param>
 public sealed record MemberUpdate(NodeId Id, string? PeerAddress, string? ClientAddress, ulong? Instance) : MembershipChange
 {
     /// <summary>The new name. A member that was added only by its address gets a name when it starts.</summary>

@@ -49,8 +49,9 @@ public sealed record AppendEntriesResponse(NodeId From, NodeId To, long Term, bo
 /// <param name="ReadRound">The confirmation round; 0 if the heartbeat needs no response.</param>
 /// <param name="EchoedStampMs">The timestamp from the receiver's last heartbeat response, on the receiver's monotonic clock; -1 for none.</param>
 /// <param name="QuorumAgeMs">How long ago the leader last had contact with a quorum, measured when the heartbeat was sent.</param>
-/// <param name="CommitAtEcho">The leader's uncapped commit index. The receiver commits up to this index, but only entries known to match the leader's log. Once
-/// the receiver has applied this index, its staleness is at most now − <paramref name="EchoedStampMs"/> + <paramref name="QuorumAgeMs"/>.</param>
+/// <param name="CommitAtEcho">The leader's commit index, not capped at the receiver's match index. The receiver commits up to this index, or up to the last
+/// entry known to match the leader's log if that is lower. Once the receiver has applied this index, its staleness is at most now −
+/// <paramref name="EchoedStampMs"/> + <paramref name="QuorumAgeMs"/>.</param>
 public sealed record Heartbeat(NodeId From, NodeId To, long Term, long LeaderCommit, long ReadRound, long EchoedStampMs, long QuorumAgeMs, long CommitAtEcho)
     : Message(From, To, Term)
 {
@@ -63,7 +64,7 @@ public sealed record Heartbeat(NodeId From, NodeId To, long Term, long LeaderCom
 /// <param name="ReadRound">The round of the acknowledged heartbeat.</param>
 /// <param name="StampMs">The sender's monotonic time when it responded; the leader only echoes this value.</param>
 /// <param name="AppliedIndex">The sender's applied index. The leader shows this index in its status, and uses it to detect that the follower no longer needs a
-/// snapshot. The index does not affect commits.</param>
+/// snapshot. The leader does not use it to advance the commit index.</param>
 public sealed record HeartbeatResponse(NodeId From, NodeId To, long Term, long ReadRound, long StampMs, long AppliedIndex) : Message(From, To, Term)
 {
     /// <summary>Whether the sender has log space and memory left.</summary>

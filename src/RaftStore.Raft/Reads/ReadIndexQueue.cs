@@ -48,8 +48,8 @@ internal sealed class ReadIndexQueue(int maxReads)
         return position >= 0;
     }
 
-    /// <summary>Starts the next round, and assigns <paramref name="readIndex"/> (the current commit index) to the waiting reads. The argument is null until an
-    /// entry of this term is committed. While it is null, the reads keep waiting, because the commit index may still be out of date.</summary>
+    /// <summary>Starts the next round, and assigns <paramref name="readIndex"/> (the current commit index) to the waiting reads. Pass null until an entry of
+    /// this term is committed, because the commit index may be out of date until then. With null, the reads keep waiting.</summary>
     public void StartRound(long? readIndex)
     {
         Round++;

@@ -38,7 +38,7 @@ internal sealed class ReadIndexRounds
     /// <summary>Adds a read; false if too many are waiting.</summary>
     public bool TryAdd(NodeId from, ReadId id) => _reads.TryAdd(from, id);
 
-    /// <summary>Confirms a follower's read without a round, if the follower and this leader form a quorum, as in a cluster of three voters.</summary>
+    /// <summary>Confirms a follower's read without a heartbeat round, if the follower and this leader form a quorum, as in a cluster of three voters.</summary>
     /// <remarks>The request proves that the follower was still in this term after the read began. A newer leader would have needed a vote from the follower or
     /// from this leader. So this leader has every write that was acknowledged before the read.</remarks>
     public void ConfirmFollowerReads(bool hasCommittedInTerm)
@@ -150,8 +150,8 @@ internal sealed class ReadIndexRounds
 
     private void SendHeartbeat(Progress follower, bool hasCommittedInTerm)
     {
-        // Before an entry of this term is committed, the commit index may not cover entries that an earlier leader acknowledged. Such a commit index cannot
-        // bound a follower's staleness, so no timestamp is echoed.
+        // Before an entry of this term is committed, the commit index may not cover entries that an earlier leader acknowledged. A follower must not compute
+        // its staleness from such an index, so the heartbeat omits the follower's timestamp.
         long contactMs = QuorumContactMs();
         bool isBound = hasCommittedInTerm && contactMs >= 0;
         follower.SentCommitIndex = _state.CommitIndex;

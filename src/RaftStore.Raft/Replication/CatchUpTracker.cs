@@ -20,6 +20,7 @@ internal sealed class CatchUpTracker(RaftOptions options, long lastIndex, long n
         }
     }
 
-    /// <summary>True if the last round and the current round are both shorter than the minimum election timeout.</summary>
+    /// <summary>True if the learner finished the previous round within the minimum election timeout, and the current round has not yet taken that
+    /// long.</summary>
     public bool IsDone(long nowMs) => _lastRoundWasShort && nowMs - _startMs < options.MinElectionTimeoutMs;
 }

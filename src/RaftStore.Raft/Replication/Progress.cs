@@ -32,7 +32,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// <summary>nextIndex of Figure 2: where the next message begins. In Replicate it runs ahead of the acknowledged entries.</summary>
     public long NextIndex { get; private set; } = nextIndex;
 
-    /// <summary>An upper bound on the term of the last entry that both logs share. Used while the leader searches its log on disk for that entry.</summary>
+    /// <summary>An upper bound on the term of the last entry that both logs share. The leader uses this bound to find the entry in its log on disk.</summary>
     public long MaxTerm => State == ProgressState.Probe ? _maxTerm : long.MaxValue;
 
     /// <summary>The last entry sent to the follower, or the PrevLog of a message without entries. An empty AppendEntries uses this entry as its
@@ -48,7 +48,8 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// <summary>When the follower last sent a message in this term, in monotonic milliseconds; -1 if never.</summary>
     public long LastContactMs { get; set; } = -1;
 
-    /// <summary>The start time of the follower's newest acknowledged round; -1 for none. The follower was still in this term at that time.</summary>
+    /// <summary>When the leader started the newest heartbeat round that the follower acknowledged; -1 for none. The acknowledgement proves that the follower
+    /// had not moved to a later term by then.</summary>
     public long ProvenContactMs { get; set; } = -1;
 
     /// <summary>The newest ReadIndex round that the follower acknowledged; 0 for none.</summary>
@@ -109,7 +110,8 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         Frontier = last;
     }
 
-    /// <summary>Records that the follower acknowledged entries up to <paramref name="matchIndex"/>. A late response changes no index.</summary>
+    /// <summary>Records that the follower acknowledged entries up to <paramref name="matchIndex"/>. An outdated response never lowers
+    /// <see cref="MatchIndex"/>.</summary>
     public void Accepted(long matchIndex, long nowMs)
     {
         bool advanced = matchIndex > MatchIndex;
@@ -139,8 +141,8 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
 
     /// <summary>In Probe: records that the follower has applied <paramref name="entry"/>. The logs match up to that entry, even if it is not durable on the
     /// follower yet.</summary>
-    /// <param name="unacknowledged">The bytes that the follower has not acknowledged, as far as this leader knows. These bytes count towards the in-flight
-    /// window again. Otherwise each reconnect would queue another full window of entries for the follower's disk.</param>
+    /// <param name="unacknowledged">The bytes that the follower has not acknowledged, as far as this leader knows. They are added back to the in-flight window,
+    /// so that repeated reconnects cannot pile up entries on a follower whose disk is slow.</param>
     public void HasApplied(EntryId entry, long unacknowledged)
     {
         long index = entry.Index;
@@ -202,7 +204,8 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         }
     }
 
-    /// <summary>True once a removed follower has applied its removal, or two maximum election timeouts after the removal.</summary>
+    /// <summary>True if the leader can stop replicating to a removed follower: the follower has applied its removal, or two maximum election timeouts have
+    /// passed since the removal.</summary>
     public bool CanBeDropped(long nowMs) => _leftAtIndex >= 0 && (AppliedIndex >= _leftAtIndex || nowMs - _leftMs > 2L * options.MaxElectionTimeoutMs);
 
     /// <summary>True if a response is so late that the leader should send an empty AppendEntries.</summary>

@@ -105,8 +105,8 @@ internal sealed class Replicator
         return _outgoing.Length == 0 ? reached : Math.Min(reached, Reached(_outgoing, own, value));
     }
 
-    /// <summary>True if the logs of a majority can take more entries. Once any member's log is full, a follower counts only if it has responded recently and is
-    /// nearly caught up. A lagging follower does not count, because catching up will use its free space.</summary>
+    /// <summary>True if no member's log is full, or if a majority of the voters still has log space. A follower counts towards that majority only if it has
+    /// responded recently and is nearly caught up, because a lagging follower needs its free space to catch up.</summary>
     public bool HasCapacityOnMajority()
     {
         bool isAnyFull = !_state.Capacity.InLog;

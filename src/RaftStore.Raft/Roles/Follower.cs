@@ -38,8 +38,8 @@ internal sealed class Follower(CoreState state) : Role(state)
     {
         if (!_leader.IsNone && _leader != leader)
         {
-            // A term has one leader, so one of the two senders is an impostor. If only the new sender is a known member, follow the new sender. But do not
-            // switch if the impostor has already sent entries: by index and term, they would look like the real leader's entries.
+            // A term has one leader, so one of the two senders is an impostor. If only the new sender is a known member, follow the new sender. The exception
+            // is a log that already has entries of this term: they came from the impostor, and log matching could not tell them from the real leader's.
             if (State.Knows(_leader) || !State.Knows(leader) || State.Log.Last.Term == State.Term)
             {
                 return false;
@@ -145,8 +145,8 @@ internal sealed class Follower(CoreState state) : Role(state)
         RaftLog log = State.Log;
         EntryId prev = append.PrevLog;
 
-        // Entries before the base are applied here, so they are committed and match the leader's log. Therefore a PrevLog before the base matches, even though
-        // that entry is no longer in memory (Figure 2, step 2 assumes that the log begins at index 1).
+        // Entries before log.Base are no longer in memory. This node has applied them, so they are committed and match the leader's log. A PrevLog before
+        // log.Base therefore needs no check (Figure 2, step 2 assumes that the log begins at index 1).
         if (prev.Index >= log.Base.Index && !log.HoldsBoundary(prev))
         {
             EntryId hint = log.LastBoundary(prev.Index - 1, prev.Term) ?? EntryId.Zero;
@@ -200,8 +200,8 @@ internal sealed class Follower(CoreState state) : Role(state)
         RaftLog log = State.Log;
         if (batch.FirstIndex <= log.Base.Index)
         {
-            // Entries up to the base are committed here. A batch that ends before the base is a duplicate. A batch that ends at the base must have the base's
-            // term. A batch that crosses the base is invalid.
+            // Entries up to log.Base are committed and no longer in memory. Accept the batch as a duplicate if it ends before log.Base, or ends at log.Base
+            // with the same term. A batch that extends past log.Base is invalid, because log.Base always ends a batch.
             return batch.LastIndex < log.Base.Index || batch.Last == log.Base;
         }
 

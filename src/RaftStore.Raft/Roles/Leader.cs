@@ -270,8 +270,8 @@ internal sealed class Leader : Role
         }
     }
 
-    /// <summary>Milliseconds since a quorum last confirmed this leader, which bounds the staleness of the applied state. Returns -1 if no quorum has responded
-    /// yet, or if a committed entry is not applied here.</summary>
+    /// <summary>Milliseconds since a quorum last confirmed this leader. The applied state is at most this stale. Returns -1 if no quorum has responded yet, or
+    /// if this node has not applied all committed entries.</summary>
     public long QuorumAgeMs(long nowMs)
     {
         if (FreshAsOfMs() is not (>= 0 and long asOfMs))
@@ -319,7 +319,7 @@ internal sealed class Leader : Role
         }
     }
 
-    // A busy leader may apply entries later than its followers do. The leader's state then lacks writes that are already visible on other nodes.
+    // Report -1 until all committed entries are applied, because followers may already show writes that a busy leader has not applied.
     private long FreshAsOfMs() => IsEstablished && State.Log.AppliedIndex >= State.CommitIndex ? _rounds.QuorumContactMs() : -1;
 
     private bool HasQuorumContact() => State.NowMs - _replicator.ReachedByMajority(State.NowMs, _contactMs) < State.Options.MinElectionTimeoutMs;

@@ -8,7 +8,8 @@ namespace RaftStore.Raft.Roles;
 /// once. If no other leader appears within a minimum election timeout, the transfer is aborted.</summary>
 internal sealed class LeadershipTransfer(CoreState state, Replicator replicator)
 {
-    /// <summary>A leader without capacity waits this many maximum election timeouts between transfers, which block proposals.</summary>
+    /// <summary>The pause between transfer attempts of a leader without capacity, in maximum election timeouts. The pause is needed because proposals are
+    /// refused during a transfer.</summary>
     private const int SearchPauseTimeouts = 5;
 
     private long _nextSearchMs = long.MaxValue;

@@ -47,7 +47,7 @@ internal abstract class Role(CoreState state)
     {
     }
 
-    /// <summary>Called after the persist request is built. Adds the work that depends on whether anything is being written to disk.</summary>
+    /// <summary>Called after the persist request is built. A follower uses this to acknowledge entries that are already durable.</summary>
     public virtual void FinishReady()
     {
     }

@@ -52,8 +52,8 @@ internal sealed class CoreState
     /// <summary>True if this node has a vote in the active configuration.</summary>
     public bool IsVoter => Configuration.IsVoter(Id);
 
-    /// <summary>True if this node may campaign: it is a voter, or it might be the only node that can win an election. A non-voter does not count its own vote,
-    /// and transfers leadership as soon as it can.</summary>
+    /// <summary>True if this node may campaign: it is a voter, or it might be the only node that can win an election. A non-voter that campaigns does not count
+    /// its own vote; if elected, it transfers leadership as soon as it can.</summary>
     public bool MayCampaign => MayLead && (IsVoter || IsLeaving || IsLastResort);
 
     // This node's removal is not committed yet, so it is still a voter in the last committed configuration (thesis §4.2.2 and its Figure 4.6).
@@ -94,7 +94,7 @@ internal sealed class CoreState
     /// <summary>False while this node may neither campaign nor lead.</summary>
     public bool MayLead { get; set; } = true;
 
-    /// <summary>Why this node last stopped leading. On a leader, this holds the reason that will be reported if another node takes over.</summary>
+    /// <summary>Why this node last stopped leading. A leader sets this in advance, so that the reason is known when another node takes over.</summary>
     public StepDownReason StepDownReason { get; set; }
 
     /// <summary>Whether this node has log space and memory left.</summary>
@@ -222,7 +222,7 @@ internal sealed class CoreState
         }
         else
         {
-            // Writes in progress belong to the discarded log and must not count (thesis §5.3).
+            // Discard the whole log (thesis §5.3). Disk writes in progress belong to the old log, so they must not advance the durable index.
             Truncations++;
             Durability.Truncated(last.Index + 1);
             Durability.Covered(last.Index);

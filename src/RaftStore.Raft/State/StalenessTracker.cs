@@ -1,12 +1,12 @@
 namespace RaftStore.Raft.State;
 
-/// <summary>Bounds how old this node's applied state is. Each heartbeat echoes a timestamp from this node's own clock. Let T be that timestamp minus the age of
-/// the leader's last quorum contact. The heartbeat's commit index covers every write acknowledged before T. Clocks of two machines are never
-/// compared.</summary>
+/// <summary>Bounds how old this node's applied state is. Each heartbeat echoes a timestamp from this node's own clock. The heartbeat also says how long ago a
+/// quorum last confirmed the leader. Subtracting this duration from the timestamp gives a local time T. Once this node has applied the heartbeat's commit
+/// index, it has every write acknowledged before T. Clocks of two machines are never compared.</summary>
 internal sealed class StalenessTracker(long startMs)
 {
-    // Up to two bounds are pending: the next to take effect, and the newest. With only the newest bound, every heartbeat would raise the index to wait for, and
-    // a slow node would never reach that index.
+    // Up to two bounds are pending: the next to take effect, and the newest. A bound takes effect when its commit index is applied. If each heartbeat replaced
+    // the only pending bound, no bound would ever take effect on a node that applies slowly.
     private StalenessBound? _next;
     private StalenessBound? _newest;
 
@@ -25,7 +25,7 @@ internal sealed class StalenessTracker(long startMs)
         var bound = new StalenessBound(asOfMs, commitIndex);
         if (_next is not { } next || commitIndex <= next.CommitIndex)
         {
-            // Use the new bound: either no bound is pending, or the new bound takes effect at least as soon as the pending bound.
+            // The new bound takes effect no later than any pending bound, so it replaces them.
             (_next, _newest) = (bound, null);
         }
         else

@@ -50,7 +50,8 @@ internal sealed class ClientConnections
     /// <summary>The name of the limit that <see cref="Limiter"/> enforces: <c>open-files</c>, <c>max-memory</c> or <c>connection-limit</c>.</summary>
     public string LimitedBy { get; }
 
-    /// <summary>The maximum number of concurrent requests on an HTTP/2 connection. A client sends all its requests over one connection.</summary>
+    /// <summary>The maximum number of concurrent requests on an HTTP/2 connection. A gRPC client typically uses a single connection, so this also limits its
+    /// concurrency.</summary>
     public int MaxStreams { get; }
 
     /// <summary>True if a request came to <c>--metrics-listen</c>.</summary>
@@ -108,7 +109,8 @@ internal sealed class ClientConnections
         }
     }
 
-    /// <summary>Delays HTTP until the node is serving. gRPC clients then use other nodes, because this server has not sent its first frame.</summary>
+    /// <summary>Delays HTTP until the node is serving. Meanwhile the server sends no HTTP/2 frames, so gRPC clients treat the connection as not ready and use
+    /// other nodes.</summary>
     private async Task StartWhenServingAsync(ConnectionContext connection, ConnectionDelegate next)
     {
         await _node.WaitUntilServingAsync(connection.ConnectionClosed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

@@ -13,7 +13,8 @@ namespace RaftStore.Server.Connections;
 /// <summary>TLS for clients. Each new connection uses the newest certificate. A connection is closed if the client certificate's CA is removed.</summary>
 internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings settings)
 {
-    /// <summary>How long a distrusted connection may be idle before it is closed without notice. HTTP/1.1 can announce a close only in a response.</summary>
+    /// <summary>How long a connection stays open after the CA of its client certificate is removed. The delay lets the server announce the close in a response,
+    /// which is the only way in HTTP/1.1.</summary>
     private const int IdleMs = 1000;
 
     /// <summary>True if the CA of the client's certificate was removed, so the connection should close after this request.</summary>
@@ -45,7 +46,8 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
             ServerCertificateContext = current.Certificate,
             EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
 
-            // Prefer HTTP/1.1 until the node is serving, because HTTP/2 connections are delayed. Probes offer HTTP/1.1; gRPC clients offer only HTTP/2.
+            // HTTP/2 connections wait until the node is serving. Until then, prefer HTTP/1.1 so that health probes get a response. gRPC clients offer only
+            // HTTP/2, so they still wait.
             ApplicationProtocols = node.IsServing
                 ? [SslApplicationProtocol.Http2, SslApplicationProtocol.Http11] : [SslApplicationProtocol.Http11, SslApplicationProtocol.Http2],
             ClientCertificateRequired = current.Authorities is not null,

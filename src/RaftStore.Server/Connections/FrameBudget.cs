@@ -24,13 +24,15 @@ internal sealed class FrameBudget(int maxStreams)
     private const byte PaddedFlag = 8;
     private const int MaxPaddingBytes = 256;
 
-    /// <summary>The size of a SETTINGS frame that contains every setting. A longer frame must repeat settings, and counts as several frames.</summary>
+    /// <summary>The size of a SETTINGS frame that contains every setting. A longer frame can only contain duplicates, so it is charged as several
+    /// frames.</summary>
     private const int MaxSettingsBytes = 64;
 
     /// <summary>The control frames that a client may always send per stream: a priority, a window update and a reset.</summary>
     private const int RepliesPerStream = 3;
 
-    /// <summary>The client may send one control frame per this many bytes received. So a data frame (10 bytes or more) allows two window updates.</summary>
+    /// <summary>The client may send one control frame for every this many bytes that the server sends. A DATA frame has at least 10 bytes, so the client can
+    /// always respond with two window updates.</summary>
     private const int SentBytesPerReply = 5;
 
     private readonly byte[] _header = new byte[HeaderBytes];
@@ -58,11 +60,13 @@ internal sealed class FrameBudget(int maxStreams)
         WindowUpdate = 8,
     }
 
-    /// <summary>True if the frames in the current second exceed the budget. <see cref="NoteGrpcCall"/> can reset this to false.</summary>
-    /// <remarks>A client may open all its streams at once, before any stream is served.</remarks>
+    /// <summary>True if the frames in the current second exceed the budget. The value can become false again after <see cref="NoteGrpcCall"/>, which exempts
+    /// the client's resets and unserved streams.</summary>
+    /// <remarks>The budget lets a client open the maximum number of streams at once, before any of them is served.</remarks>
     public bool IsFlood => _isGrpcClient ? _waste > WastePerSecond : _waste + _rapidResets > WastePerSecond || _unservedStreams > maxStreams + WastePerSecond;
 
-    /// <summary>Records a valid request. A stream counts as waste until this call, because Kestrel silently drops malformed streams. Thread-safe.</summary>
+    /// <summary>Records a valid request. Kestrel drops malformed streams silently, so every new stream counts against the budget until this method reports it
+    /// as valid. Thread-safe.</summary>
     public void NoteRequest() => Interlocked.Increment(ref _requests);
 
     /// <summary>Records that a gRPC call was admitted. The client may then cancel any number of calls. A cancelled call costs no more than a completed call,

@@ -80,7 +80,8 @@ internal sealed class Http2Input(ConnectionContext connection, IDuplexPipe trans
     /// <inheritdoc/>
     public override ValueTask CompleteAsync(Exception? exception = null) => transport.Input.CompleteAsync(exception);
 
-    /// <summary>Pauses, then closes the connection if it still floods. A gRPC client that cancels calls looks like a flood until a call is admitted.</summary>
+    /// <summary>Pauses reading, then closes the connection if it still exceeds the budget. The pause gives a gRPC client time to get a call admitted, after
+    /// which its cancellations no longer count against the budget.</summary>
     private async Task CloseIfFloodAsync(CancellationToken cancellationToken)
     {
         for (int waitedMs = 0; budget.IsFlood && waitedMs < PauseMs; waitedMs += PollIntervalMs)

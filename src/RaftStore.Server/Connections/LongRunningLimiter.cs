@@ -7,7 +7,7 @@ internal sealed class LongRunningLimiter(int maxStreams)
 {
     private int _count;
 
-    /// <summary>Counts a request until <see cref="Leave"/>, even if it is refused.</summary>
+    /// <summary>Records that a request has begun. Always call <see cref="Leave"/> afterwards, even if the request is refused.</summary>
     /// <returns>The error, or null if the request may run.</returns>
     public Problem? Enter() => Interlocked.Increment(ref _count) <= maxStreams / 8 * 7 ? null : new Problem(ProblemType.Overloaded,
         $"This connection already has {maxStreams / 8 * 7} watches and other requests that wait. Open another connection.");

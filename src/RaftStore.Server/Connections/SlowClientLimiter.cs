@@ -36,7 +36,7 @@ internal sealed class SlowClientLimiter(int maxPermits)
         return new Problem(ProblemType.Overloaded, "This client has too many unread responses. Read those first, or try again later.");
     }
 
-    /// <summary>True if the number of free permits exceeds the number that the client already holds.</summary>
+    /// <summary>True if the client may take another permit, which requires that it holds fewer permits than are still free.</summary>
     public bool HasCapacity(IPAddress client)
     {
         lock (_gate)

@@ -29,7 +29,8 @@ internal sealed record ApiRequest(RequestTarget Target, EndpointPolicy Policy)
     /// <summary>The context for calls to the services.</summary>
     public ServiceCall Call => new(Caller, Permission) { Guard = Guard, Audit = Audit };
 
-    /// <summary>True if the request may come from an unauthenticated client. Such a request must not take shared memory.</summary>
+    /// <summary>True if the request may come from an unauthenticated client. Such a request must be small, so that it cannot exhaust the memory budget that all
+    /// clients share.</summary>
     public bool IsPublic => Permission == RequiredPermission.None || Caller.Refusal is not null;
 
     /// <summary>Gets this feature from the context. The request must have passed <see cref="ExactRoutingMiddleware"/>.</summary>

@@ -53,7 +53,7 @@ internal sealed class BodyReader(ServerSettings settings) : IDisposable
 
         if (http.ContentLength is not { } length || length > settings.MaxValueBytes)
         {
-            // Kestrel's limit works only for bodies of known length. For chunked bodies it counts the framing too, and rejects values just below our limit.
+            // Kestrel's limit includes the chunk framing, so it would reject a chunked value that is just below our limit.
             RemoveKestrelLimit(context);
         }
 
@@ -98,8 +98,8 @@ internal sealed class BodyReader(ServerSettings settings) : IDisposable
         ((HttpContext)context).Abort();
     }
 
-    /// <summary>Removes Kestrel's limit for this body, because this class counts the bytes itself. After a rejection, Kestrel then drains the body for up to
-    /// five seconds. So a client that sends its whole body before reading gets the response, not a connection reset.</summary>
+    /// <summary>Removes Kestrel's limit for this body, because this class counts the bytes itself. Without a limit, Kestrel drains a rejected body for up to
+    /// five seconds. A client that sends its whole body before reading therefore gets the error response instead of a connection reset.</summary>
     private static void RemoveKestrelLimit(HttpContext context)
     {
         if (context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } feature)

@@ -1,6 +1,6 @@
 namespace RaftStore.Server.Middleware;
 
-/// <summary>The state that the node must be in to serve an endpoint. Each value implies all earlier values.</summary>
+/// <summary>The state that the node must be in to serve an endpoint. Each value includes the requirements of the values before it.</summary>
 internal enum RequiredNodeState
 {
     /// <summary>Any state.</summary>

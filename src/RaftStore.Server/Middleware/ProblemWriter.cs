@@ -17,7 +17,7 @@ internal static class ProblemWriter
         HttpResponse response = context.Response;
         if (WriteGuardMiddleware.IsIdempotent(context.Request) && (problem.Type.Status is 429 or 503 || problem.IsOfThisNode))
         {
-            // This attempt was not proposed, but an earlier attempt with the same idempotency key may have been applied.
+            // The outcome is unknown: this request wrote nothing, but it may be a retry of a request that was applied.
             problem = problem with { IsOutcomeUnknown = true };
         }
 

@@ -7,7 +7,7 @@ namespace RaftStore.Server.Middleware;
 /// <summary>Reads the credentials of an HTTP or gRPC request, and passes them to the <see cref="Authenticator"/>.</summary>
 internal sealed class RequestAuthenticator(Authenticator authenticator, Authorizer permissions, ServerSettings settings)
 {
-    /// <summary>Marks a request that a member forwards for a caller. The member's certificate then grants no permissions.</summary>
+    /// <summary>Marks a request that a member forwards for a caller. Such a request gets no permissions from the forwarding member's certificate.</summary>
     public const string ProxiedHeader = "RaftStore-Proxied";
 
     /// <summary>The header in which etcd's clients send their token.</summary>
@@ -25,7 +25,7 @@ internal sealed class RequestAuthenticator(Authenticator authenticator, Authoriz
     /// <returns>The caller, and the error if the credentials are invalid.</returns>
     public ValueTask<(Caller Caller, Problem? Problem)> IdentifyAsync(HttpContext context, ApiRequest request)
     {
-        // Avoid context.Connection: every idle watch would keep that object in memory.
+        // Avoid context.Connection, which allocates an object that would stay in memory for as long as a watch is open.
         Caller anonymous = new(0, null, context.Features.Get<IHttpConnectionFeature>()?.RemoteIpAddress);
         if (request.Permission == RequiredPermission.None)
         {

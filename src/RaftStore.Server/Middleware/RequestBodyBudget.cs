@@ -14,7 +14,8 @@ internal sealed class RequestBodyBudget : IDisposable
     /// <summary>How many times a new body waits for memory before it is refused. The waits total less than a second.</summary>
     public const int MaxRetries = 3;
 
-    /// <summary>A body without progress for this long is aborted. At 10 kB/s there is progress more than twice a second.</summary>
+    /// <summary>A body without progress for this long is aborted. For comparison, a client that sends 10 kB/s delivers <see cref="StepBytes"/> more than twice
+    /// a second.</summary>
     public static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>The stall timeout while other bodies are waiting for memory.</summary>
@@ -157,8 +158,8 @@ internal sealed class RequestBodyBudget : IDisposable
             return slowest;
         }
 
-        // No body is stalled, so evict a body of the client that holds the most memory. Skip the eviction if the new body's client would then hold at least as
-        // much. Otherwise clients with equal shares would keep evicting each other.
+        // No body is stalled, so evict a body of the client that holds the most memory. Evict only if that client holds more than the newcomer's client would
+        // with the new bytes, so that clients with equal shares do not keep evicting each other.
         (IPAddress client, long held) = _bytesByClient.MaxBy(entry => entry.Value);
         return held > _bytesByClient.GetValueOrDefault(newcomer.Client) + bytes ? _bodies.First(body => body.Client.Equals(client)) : null;
     }

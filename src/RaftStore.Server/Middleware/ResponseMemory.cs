@@ -4,7 +4,7 @@ using RaftStore.Server.Connections;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Charges responses of either API to the memory budget. A permit lasts until its request ends, and counts against the connection.</summary>
+/// <summary>Charges responses of either API to the memory budget. The memory is charged to the request's connection until the request ends.</summary>
 internal static class ResponseMemory
 {
     /// <summary>How many bytes of a long response are copied out of the store at a time. A single item may exceed this size.</summary>
@@ -28,7 +28,8 @@ internal static class ResponseMemory
     public static Problem? HoldOrRefuse(this MemoryLimiter responses, HttpContext context, long bytes)
         => Keep(responses, context, bytes, responses.TryAcquire(OwnerOf(context), bytes));
 
-    /// <summary>The memory needed to stream items over our own API. Short items need none, because <see cref="SlowClientLimiter"/> covers them.</summary>
+    /// <summary>The memory to reserve for streaming items over the HTTP API. Returns 0 for short items, because <see cref="SlowClientLimiter"/> already
+    /// accounts for their buffers.</summary>
     public static long BytesFor(int longestItemBytes) => longestItemBytes > ChunkBytes ? longestItemBytes : 0;
 
     /// <summary>Measures the page that a cursor will return, without copying values. Resets the cursor afterwards.</summary>

@@ -27,8 +27,8 @@ internal sealed class AuditLog : IAsyncDisposable
     private readonly ILogger _log;
     private readonly Channel<AuditLine> _waiting = Channel.CreateUnbounded<AuditLine>(new UnboundedChannelOptions { SingleReader = true });
 
-    /// <summary>Throttles lines that may be part of a flood, so that an attacker needs days to fill the files at their default size. Failed logins have a
-    /// separate limit, so a flood of other requests cannot hide them.</summary>
+    /// <summary>Throttles lines that may be part of a flood, so that an attacker would need days to push older lines out of a default-sized audit log. Failed
+    /// logins have a separate limit, so a flood of other requests cannot hide them.</summary>
     private readonly PartitionedRateLimiter<AuditLine> _floodLines = PartitionedRateLimiter.Create<AuditLine, bool>(line =>
         RateLimitPartition.GetTokenBucketLimiter(line.About is not null && line.Outcome == ProblemType.Unauthenticated.Name,
             _ => new() { TokenLimit = 1000, TokensPerPeriod = 1, ReplenishmentPeriod = TimeSpan.FromSeconds(1) }));

@@ -10,7 +10,8 @@ internal sealed class Authorizer(NodeHost host)
     private AuthView? _rules;
     private bool _hasCaughtUp;
 
-    /// <summary>The newest auth rules that this node knows; null until the node has loaded its first state. Stays available while a snapshot loads.</summary>
+    /// <summary>The newest auth rules that this node knows; null until the node has loaded its first state. While a snapshot loads, the previous rules are
+    /// returned.</summary>
     public AuthView? Rules
     {
         get
@@ -24,15 +25,16 @@ internal sealed class Authorizer(NodeHost host)
     /// <returns>Null if the caller has the required permission; otherwise the error.</returns>
     public Problem? Check(in ServiceCall call) => Check(call, Rules);
 
-    /// <summary>Checks a call against the cluster's newest auth rules. Use this for changes that bypass the state machine.</summary>
+    /// <summary>Checks a call against the cluster's newest auth rules. Use this for changes whose permissions the state machine does not check.</summary>
     public async ValueTask<Problem?> CheckNewestAsync(ServiceCall call, long deadlineMs) =>
         OutcomeMapper.BeforeWrite(await host.StartedReplica.ConfirmReadAsync(deadlineMs)) ?? Check(call);
 
     /// <summary>Records that this node has confirmed with a quorum that its state is current.</summary>
     public void NoteCaughtUp() => _hasCaughtUp = true;
 
-    /// <summary>Checks that a stale read is safe. A restarted node must catch up once, because authentication may have been enabled while it was down. A node
-    /// with no leader and no users or tokens serves its data anyway, because that data was never protected.</summary>
+    /// <summary>Checks that this node's auth rules are recent enough to authorize a stale read. A restarted node whose rules have authentication disabled must
+    /// catch up first, because it may have been enabled while the node was down. A node with no leader, users or tokens is exempt, because its data was never
+    /// protected.</summary>
     /// <returns>Null if this node's auth rules can be used.</returns>
     public Problem? CheckCaughtUp()
     {

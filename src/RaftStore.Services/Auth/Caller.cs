@@ -30,7 +30,7 @@ internal readonly record struct Caller(long Account, string? Name, IPAddress? Fr
     /// <summary>True if the caller's token has expired since it was checked.</summary>
     public bool HasExpired => ExpiresMs > 0 && ExpiresMs <= TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
 
-    /// <summary>True if the caller's open watches and renewals continue after a password change, as in etcd.</summary>
+    /// <summary>True if the caller's open watch and lease renewal streams continue after a password change, as in etcd.</summary>
     public bool SurvivesPasswordChange { get; init; }
 
     /// <summary>True if the password has changed since the caller logged in.</summary>

@@ -24,7 +24,8 @@ internal sealed partial class PasswordHashing : IDisposable
     /// <summary>The maximum number of failed logins per minute from one address, across all users.</summary>
     private const int MaxAddressFailures = 100;
 
-    /// <summary>The maximum number of queued password checks per address. Also limits the number of queued addresses, which are served in turn.</summary>
+    /// <summary>The maximum number of queued password checks per address. The same limit applies to the number of addresses with queued checks. Addresses are
+    /// served round-robin.</summary>
     private const int MaxWaiting = 1000;
 
     /// <summary>The maximum bcrypt cost, at which a hash takes about a second. etcd's default is 10.</summary>
@@ -82,8 +83,8 @@ internal sealed partial class PasswordHashing : IDisposable
         return turn.IsAcquired ? (await Task.Run(() => _hasher.HashPassword("", password)), null) : (null, TooBusy());
     }
 
-    /// <summary>True if the password was verified recently and is still current. An address with too many failures always gets false and must use
-    /// <see cref="CheckAsync"/>. Otherwise an attacker could guess passwords at full speed.</summary>
+    /// <summary>True if the password was verified recently and is still current. Always false for an address with too many failed logins, so that an attacker
+    /// cannot use this cache to bypass the limits of <see cref="CheckAsync"/>.</summary>
     public bool Remembers(AuthAccount account, string password, IPAddress? from)
     {
         (string, IPAddress) who = (account.Name, from ?? IPAddress.None);

@@ -5,8 +5,8 @@ namespace RaftStore.Services.Auth;
 /// <summary>The context of a call to a service: the caller, the required permission and the deadline.</summary>
 /// <param name="Caller">The sender of the request.</param>
 /// <param name="Permission">The permission that the route requires.</param>
-/// <param name="DeadlineMs">The deadline for the response, in milliseconds on the node's clock. The node's request timeout also applies, and starts when the
-/// service is called.</param>
+/// <param name="DeadlineMs">The deadline for the response, in milliseconds on the node's clock. The call ends earlier if the node's request timeout, measured
+/// from the start of the call, expires first.</param>
 internal readonly record struct ServiceCall(Caller Caller, RequiredPermission Permission, long DeadlineMs = long.MaxValue)
 {
     /// <summary>The idempotency key and fencing token of a write; null if there are none.</summary>

@@ -16,13 +16,14 @@ internal sealed class BackupScheduler
 {
     private const int MaxTickMs = 1000;
 
-    /// <summary>How often <see cref="BackupWriter.Watch"/> runs. This bounds the error in the time of a change.</summary>
+    /// <summary>How often <see cref="BackupWriter.Watch"/> runs. The interval determines the precision of the timestamps of archived changes.</summary>
     private const int WatchIntervalMs = 100;
 
-    /// <summary>A follower waits for this many times the leader's expected upload time, before it takes a full backup itself.</summary>
+    /// <summary>A follower allows the leader this multiple of the expected upload time before it takes a full backup itself.</summary>
     private const int SlowestUpload = 10;
 
-    /// <summary>A target that has not responded for this long hangs. Requests to S3 time out earlier, but a network file system may block forever.</summary>
+    /// <summary>The time without a response after which the target is considered unresponsive. Requests to S3 time out earlier, but a network file system may
+    /// block forever.</summary>
     private const int HangingMs = 60_000;
 
     /// <summary>How long <see cref="DescribeAsync"/> waits for a new listing.</summary>
@@ -82,7 +83,8 @@ internal sealed class BackupScheduler
         : !_writer.NeedsBackup ? "the newest backup does not match this node's --backup-key-file; archiving resumes with a backup that does"
         : FormattableString.Invariant($"the changes after revision {_writer.ArchivedRevision} were compacted; archiving resumes with the next backup"));
 
-    /// <summary>When the newest verified backup was taken. Backups from the future are ignored, because a wrong clock must not suspend the schedule.</summary>
+    /// <summary>When the newest verified backup was taken. Backups with a future timestamp are ignored, so that a wrong clock cannot postpone the next
+    /// backup.</summary>
     public DateTime? LastSuccess => _writer.Backups.Select(backup => (DateTime?)backup.Time).Where(time => time < DateTime.UtcNow.AddMinutes(1)).Max();
 
     private static long NowMs => NodeClock.SystemMs;
@@ -96,7 +98,8 @@ internal sealed class BackupScheduler
     /// <summary>How often the target is listed.</summary>
     private int PollMs => Math.Clamp(6 * _settings.BackupArchiveIntervalMs, 3000, 60_000);
 
-    /// <summary>How long a follower waits for the leader. Each member waits for a different time, so that only one steps in.</summary>
+    /// <summary>How long a follower waits for the leader to do overdue backup work before doing the work itself. The delay differs per member, so that only one
+    /// follower takes over.</summary>
     private long GraceMs =>
         _settings.BackupArchiveIntervalMs + PollMs + (PollMs / 3 * _host.Members!.Members.Count(member => member.Id.Value < _host.Id.Value));
 
@@ -251,7 +254,7 @@ internal sealed class BackupScheduler
         bool hasNewTables = ChangeWriter.HashOfTables(view) != _writer.ArchivedTables;
         if (!_isLeader)
         {
-            // Only a node that has archived knows which users and settings the target holds.
+            // ArchivedTables is zero until this node writes to the target. Until then, the node cannot tell whether the users and settings are archived.
             return _stopping.IsCancellationRequested
                 ? archived < view.Revision || (hasNewTables && _writer.ArchivedTables != UInt128.Zero)
                 : archived < _expectedChanges.Revision && NowMs >= _expectedChanges.SinceMs + GraceMs;
@@ -290,7 +293,7 @@ internal sealed class BackupScheduler
         bool isUnscheduled = DateTime.UtcNow < LastSuccess?.AddMilliseconds(_settings.BackupIntervalMs);
         _justVerified = _writer.WriteBackup(ArchiveMeanwhile);
 
-        // Repeated gaps must not replace all backups within minutes.
+        // Rate-limit unscheduled backups. Otherwise repeated gaps in the archive could trigger so many backups that all older ones are pruned within minutes.
         _nextUnscheduledMs = isUnscheduled ? NowMs + (_settings.BackupIntervalMs / 4) : _nextUnscheduledMs;
     }
 

@@ -27,7 +27,7 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
     private volatile IReadOnlyList<ArchiveFile> _backups = [];
     private long _archived;
 
-    // The archived revision whose following changes were compacted. It equals _archived while nothing can be archived.
+    // The revision at which archiving stopped because the next changes were compacted. While it equals _archived, a full backup is needed.
     private long _stuckAt;
 
     // Keeps the changes that are not archived yet in memory, even if a client compacts them.
@@ -45,8 +45,8 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
     /// <summary>True if only a new full backup can continue the archive: there is none yet, or the next changes were compacted.</summary>
     public bool NeedsBackup => ArchivedRevision == Volatile.Read(ref _stuckAt);
 
-    /// <summary>False if a backup is needed, or if this node cannot read the newest backup. A restore reads a backup and its changes with one key file.
-    /// </summary>
+    /// <summary>False if a backup is needed, or if this node's key file cannot read the newest backup. A restore uses a single key file, so the backup and the
+    /// changes after it must be readable with the same file.</summary>
     public bool CanArchive => !NeedsBackup && _backups is [.., var newest] && archive.CanRead(newest);
 
     /// <summary>The users and settings in the last file that this node wrote; see <see cref="ChangeWriter.HashOfTables"/>.</summary>
@@ -59,7 +59,8 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
 
     private long DeadlineMs => host.Clock.NowMs + settings.RequestTimeoutMs;
 
-    /// <summary>Samples the clock, and gives up compacted versions before they fill the store's memory. Call it often.</summary>
+    /// <summary>Records the wall-clock time of the current revision. If the store's memory is nearly full, also closes the readers that retain compacted
+    /// versions. Call this method often.</summary>
     public void Watch()
     {
         if (Replica.View is not { } view)
@@ -83,7 +84,7 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
         NoteProgress();
         ArchiveFile[] backups = [.. archive.ListBackups(host.Cluster).Where(backup => backup.IsVerified)];
 
-        // If the newest backup is another one, the target may have been replaced, and may lack the changes that this node has archived.
+        // If the newest backup has changed, do not trust _archived: the target may have been replaced by one that lacks this node's archived changes.
         long from = backups is not [.., var newest] ? 0 : _backups is [.., var known] && known == newest ? _archived : newest.Revision;
         long archived = from == 0 ? 0 : archive.Reach(host.Cluster, from, bytes => Pause(bytes / ChangesSpeedup, _unarchived));
         if (archived > Replica.View?.Revision && Wait(Replica.ConfirmReadAsync(DeadlineMs)) == RefusalReason.None && archived > Replica.View?.Revision)
@@ -151,7 +152,7 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
         CheckSpace(view, view.UsedBytes);
         if (CanArchive)
         {
-            // Later writers continue from the newest backup, so the changes before it must already be in the target.
+            // Archive the pending changes first. Archiving may resume from the new backup's revision, which would leave a gap before that revision.
             WriteChanges();
         }
 
@@ -225,7 +226,8 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
         ? throw new BackupException(BackupError.Unavailable, refused.Detail.TrimEnd('.'))
         : Wait(Replica.CaptureAsync()) ?? throw new BackupException(BackupError.Unavailable, "this node is quarantined, overloaded or loading a snapshot");
 
-    /// <summary>Refuses to fill the disk of the data directory, because that would stop writes. Disks of equal size are taken to be the same disk.</summary>
+    /// <summary>Throws if the backup would fill the data directory's disk, which would stop writes. The target is assumed to be on that disk if both paths
+    /// report the same total size.</summary>
     private void CheckSpace(KvView view, long fileBytes)
     {
         string? existing = archive.Directory;
@@ -244,7 +246,7 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
     }
 
     /// <summary>Sleeps to keep to <c>--backup-rate</c>. Many short pauses disturb requests less than a few long bursts.</summary>
-    /// <param name="reader">If memory is low and this reader keeps compacted versions, there is no pause.</param>
+    /// <param name="reader">The reader in use. The pause is skipped if memory is low and the reader prevents compacted versions from being freed.</param>
     private void Pause(int bytes, KvReader? reader)
     {
         NoteProgress();

@@ -12,7 +12,7 @@ internal sealed record HeldLock(string Name, bool IsEtcd, IReadOnlyList<LockClai
 /// <summary>Lists the locks of both APIs that a reader may see.</summary>
 internal static class HeldLocks
 {
-    /// <summary>The holder and ten waiters.</summary>
+    /// <summary>The maximum number of claims listed per lock: the holder and ten waiters.</summary>
     private const int MaxClaims = 11;
 
     /// <summary>The maximum number of locks that a request examines. The same limit applies to leases and leased keys, and keeps a scan to a few ms.</summary>

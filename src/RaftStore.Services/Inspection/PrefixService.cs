@@ -18,7 +18,7 @@ internal sealed class PrefixService(TimeProvider? time = null) : IDisposable
     /// <summary>The cache time per scanned key. A scan of a million keys is cached for a minute, so scans use well below 1% of a core.</summary>
     internal static readonly TimeSpan CachedPerKey = TimeSpan.FromMicroseconds(60);
 
-    /// <summary>Enough for a few open dashboards.</summary>
+    /// <summary>The maximum number of cached scan results, which is enough for a few open dashboards.</summary>
     private const int MaxCached = 8;
 
     /// <summary>A scan pauses after this many keys (less than a millisecond of work), so that it does not delay requests.</summary>

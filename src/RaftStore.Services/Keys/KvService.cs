@@ -149,7 +149,7 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
             return ReadOutcome.Refused(refused);
         }
 
-        // Catch up with a linearizable read, because a leader on an older build does not report how far this node must catch up.
+        // Use a linearizable read: if the leader runs an older build, the write can return before this node has applied it.
         ReadOutcome after = await ReadAsync(call, default);
         return after.Problem is null
             ? after : ReadOutcome.Refused(
@@ -171,7 +171,7 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
             return new ChangeOutcome(default, OutcomeMapper.NotSupportedByAll);
         }
 
-        // The command depends on the clock, so a retry cannot be deduplicated. The retry bumps the revision again, which does no harm.
+        // Ignore the idempotency key: the new revision is derived from the clock, so each retry is a different command. Bumping the revision twice is harmless.
         call = call with { Guard = call.Guard is { Lock: not null } guard ? guard with { OnceKey = null, Acknowledged = 0 } : null };
         long nowMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
         return RevisionBump.Above(Math.Max(aboveRevision, read.View.Revision), nowMs) is { } revision and <= RevisionBump.MaxRequested
@@ -228,7 +228,8 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
         await WaitForRulesAsync(KvCommand.RulesFor(command.Span)) ? await ProposeWithinQuotaAsync(call, command, hasValues, ContinuationThread.ThreadPool)
             : new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.OldRules, default);
 
-    /// <summary>Waits briefly for a rules version. A store without writes waits for the latest version, so that a new cluster gets its defaults.</summary>
+    /// <summary>Waits briefly for the cluster to reach the needed rules version. Before the first write, waits for the latest version instead, so that a new
+    /// cluster starts with that version's defaults.</summary>
     /// <returns>False if the current rules version is older than <paramref name="needed"/>.</returns>
     private async ValueTask<bool> WaitForRulesAsync(RulesVersion needed)
     {

@@ -14,7 +14,7 @@ internal readonly record struct ReadConstraints(bool IsStale, long MinRevision =
     /// <summary>True if the caller reads keys. The caller must then dispose of the <see cref="ReadOutcome.Reader"/>.</summary>
     public bool ReadsKeys { get; init; }
 
-    /// <summary>True for an overview of the store. Such a read does not count as traffic on its keys.</summary>
+    /// <summary>True if an inspection endpoint issued the read. Such reads are excluded from traffic sampling.</summary>
     public bool IsInspection { get; init; }
 }
 

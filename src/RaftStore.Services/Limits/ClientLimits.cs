@@ -11,7 +11,8 @@ internal sealed class ClientLimits(ServerSettings settings) : IDisposable
     /// <summary>The token bucket is refilled this often, in milliseconds, so that a client is not blocked for a whole second.</summary>
     private const int PeriodMs = 100;
 
-    /// <summary>An unfinished HTTP/2 stream holds about 6 KiB for 5 to 15 s, even if it is rejected. This rate limits such streams to 45 MiB.</summary>
+    /// <summary>The rate limit for unauthenticated HTTP/2 streams. An unfinished stream holds about 6 KiB for 5 to 15 s, even if it is rejected, so one address
+    /// can tie up at most 45 MiB.</summary>
     private const int UnauthenticatedStreamsPerSecond = 500;
 
     private readonly PartitionedRateLimiter<ClientId>? _requests = Make(settings.RequestsPerSecond, limit => new TokenBucketRateLimiter(PerSecond(limit)));

@@ -9,7 +9,7 @@ namespace RaftStore.Services.Limits;
 /// cluster read-only, until an operator allows writes again.</summary>
 internal sealed class NodeQuota(NodeHost host, ServerSettings settings, ILogger<NodeQuota> log)
 {
-    /// <summary>How often the store's size is checked. Writes through other nodes during this interval can exceed the quota.</summary>
+    /// <summary>How often the store's size is checked. Between two checks, writes sent to other nodes can push the store over this node's quota.</summary>
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(100);
 
     private long DeadlineMs => host.Clock.NowMs + settings.RequestTimeoutMs;
@@ -18,8 +18,8 @@ internal sealed class NodeQuota(NodeHost host, ServerSettings settings, ILogger<
     public bool IsExceeded(int moreBytes) => settings.QuotaBytes > 0 && host.Replica?.View?.UsedBytes + moreBytes > settings.QuotaBytes;
 
     /// <summary>Rechecks <see cref="IsExceeded"/> on the newest state, in case keys were just deleted. If the store is full, makes it read-only.</summary>
-    /// <returns>True if this node must reject the write. False if the write may fit or the store is read-only. In those cases the state machine decides,
-    /// because only it knows whether the write is a retry and which branch a transaction takes.</returns>
+    /// <returns>True if this node must reject the write. False if the write may fit or the store is read-only: the write is then proposed, because only the
+    /// state machine knows whether the write is a retry and which branch a transaction takes.</returns>
     public async Task<bool> EnforceAsync(int moreBytes)
     {
         Replica replica = host.StartedReplica;

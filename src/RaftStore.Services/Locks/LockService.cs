@@ -131,7 +131,8 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
             long token = locks?.Find(claim.Name, claim.Lease)?.Token ?? 0;
             if (token > 0 || host.Clock.NowMs >= renewMs)
             {
-                // Renew through the log, because this node may not know yet that the claim has ended. A new holder also needs its full TTL.
+                // Renew through the log, because this node may not know yet that the claim has ended. Also renew when the lock is acquired, so that the holder
+                // starts with a full TTL.
                 ChangeOutcome renewed = await leases.RenewAsync(call with { Caller = Caller.Cluster }, claim.Lease);
 
                 // Check the claim too: a lease with attached keys still exists after its claim has ended.
@@ -143,7 +144,8 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
 
                 if (renewed.Problem is null && token > 0)
                 {
-                    // Requests with the same owner share a claim. Repeat this request to take over the claim, so that a cancelled request cannot release it.
+                    // Requests with the same owner share a claim. Return null so that AcquireAsync proposes this request again and takes over the claim.
+                    // Otherwise, cancelling another of those requests could release the lock.
                     return claim.Owner.Length > 0 ? null : token;
                 }
 

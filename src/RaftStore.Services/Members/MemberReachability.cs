@@ -25,8 +25,9 @@ internal sealed class MemberReachability(NodeHost host)
             : TooOld(found);
     }
 
-    /// <summary>Checks the replacement for <paramref name="replaced"/>. The old member must be down. The new node need not be running yet, because it cannot
-    /// join until the old member's name is free. If a node responds at the new address, that node must be the new member.</summary>
+    /// <summary>Checks that <paramref name="added"/> may replace the member <paramref name="replaced"/>. The old member must be down. The new node need not be
+    /// running yet, because it cannot join until the old member's name is free. If a node responds at the new address, that node must be the new
+    /// member.</summary>
     public async ValueTask<Problem?> CheckReplacementAsync(NewMember added, NodeId replaced)
     {
         Configuration members = host.StartedReplica.Status.Configuration;
@@ -61,8 +62,8 @@ internal sealed class MemberReachability(NodeHost host)
         _ => null,
     };
 
-    /// <summary>The error for an operator who adds a member whose name is taken. Returns null if a node sent the request itself. A restarting node is expected
-    /// to find its own name, and should get the error about its address instead.</summary>
+    /// <summary>The error for an operator who adds a member whose name is taken. Returns null for a node's own join request: a restarting node's name is
+    /// normally taken by that same node, so the error about its address is more useful.</summary>
     private Problem? NameTaken(NewMember added) => added.Instance == 0 && host.StartedReplica.Status.Configuration.Members.FirstOrDefault(
         member => string.Equals(member.Name, added.Name, StringComparison.Ordinal)) is { } present
         ? new Problem(ProblemType.MemberConflict,

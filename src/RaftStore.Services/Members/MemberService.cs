@@ -47,7 +47,7 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
         return id.IsNone ? new Problem(ProblemType.MemberNotFound, $"The cluster has no member with the id or name {text}: GET /v1/cluster lists them.") : null;
     }
 
-    /// <summary>True if a member was added by its peer address alone. The address serves as its name until the member starts.</summary>
+    /// <summary>True if a member was added by its peer address alone. Until such a member starts, its peer address is used as its name.</summary>
     public static bool IsNameless(Member member) => member.Name == member.PeerAddress;
 
     /// <summary>Adds a member as a learner.</summary>
@@ -108,7 +108,7 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
     /// <param name="trusts">True to declare the member's own state correct, unless a majority disagrees.</param>
     public async ValueTask<MemberOutcome> RepairAsync(ServiceCall call, NodeId id, bool trusts)
     {
-        // Check the local auth rules, because a quarantined member cannot confirm that its rules are the newest.
+        // Check permissions without catching up with the leader first, because this node may be quarantined and unable to catch up.
         if (permissions.Check(call) is { } forbidden)
         {
             return new MemberOutcome(default, Members, forbidden);

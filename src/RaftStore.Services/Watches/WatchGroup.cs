@@ -27,7 +27,7 @@ internal sealed class WatchGroup(WatchQuery query, long after)
     /// <summary>The number of watches in the group.</summary>
     public int Members { get; private set; }
 
-    /// <summary>A lower bound on the unread bytes that <see cref="Trim"/> would discard.</summary>
+    /// <summary>The unread bytes beyond the guaranteed size. <see cref="Trim"/> would discard at least this many bytes.</summary>
     public long ExcessBytes => Math.Max(0, Volatile.Read(ref _unreadBytes) - GuaranteedBytes);
 
     /// <summary>Counts a new watch.</summary>

@@ -27,8 +27,9 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     /// <summary>The wait before a retry if the node has no state to read, in milliseconds.</summary>
     public const int RetryMs = 100;
 
-    /// <summary>To batch changes, the hub waits 1 ms for every this many watches that it notified. Notifying a watch takes about 20 µs, however many changes it
-    /// receives. So even a thousand watches on busy keys use only a tenth of a processor.</summary>
+    /// <summary>To batch changes, the hub pauses after notifying watches. The pause in milliseconds is the number of notified watches divided by this value.
+    /// Notifying a watch takes about 20 µs, however many changes it receives. So even a thousand watches on busy keys use only a tenth of a
+    /// processor.</summary>
     private const int WatchesPerMs = 5;
 
     /// <summary>The longest time for which the hub batches changes, in milliseconds.</summary>

@@ -69,7 +69,7 @@ internal sealed class WatchIndex
         }
     }
 
-    /// <summary>Splits a tree at a query. A group with exactly that query is in neither part.</summary>
+    /// <summary>Splits a tree into the groups that sort before and after a query. A group with an equal query is dropped.</summary>
     private static (IntervalNode? Before, IntervalNode? After) Split(IntervalNode? node, WatchQuery query)
     {
         int order = node is null ? 0 : WatchQuery.Compare(query, node.Query);

@@ -68,11 +68,12 @@ internal sealed class WatchStream : IDisposable
     /// <summary>Normally 0. If the next changes are compacted or exceed the memory budget, this is the first revision at which a new watch can start.</summary>
     public long ResumeAt { get; private set; }
 
-    /// <summary>False if the watch keeps waiting on a node without a leader, as etcd's watches do.</summary>
+    /// <summary>Whether the watch counts as stalled when the node has no leader. If false, the watch keeps waiting, as etcd's watches do.</summary>
     public bool NeedsLeader { get; set; } = true;
 
     /// <summary>True if this node no longer gets the cluster's changes. The caller must end the stream, so that its client moves to another node.</summary>
-    /// <remarks>This becomes true only after the hub's next check, so that a client with one endpoint does not reconnect in a busy loop.</remarks>
+    /// <remarks>A watch opened on an already stalled node reports the stall only after the hub's next check. The delay keeps a client with one endpoint from
+    /// reconnecting in a busy loop.</remarks>
     public bool IsStalled => _hub.Stalls != _stallsAtStart
         && (_hub.Stall == WatchStallReason.Behind || (_hub.Stall == WatchStallReason.NoLeader && NeedsLeader));
 

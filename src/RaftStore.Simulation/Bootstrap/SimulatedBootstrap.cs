@@ -152,7 +152,7 @@ internal sealed class SimulatedBootstrap
         => _world.Coverage.Hit("machine joined by discovery", _nodes.Exists(node => node.Machine == machine) ? 1 : 0);
 
     /// <summary>Called when a machine has durably recorded that its cluster is bootstrapped. The machine starts as a member once a majority of the initial
-    /// members has done so. A real server might start slightly earlier.</summary>
+    /// members has done so. A real server may start slightly earlier than the simulated machine does.</summary>
     public void Formed(BootstrappingNode node, NodeIdentity identity)
     {
         if (IsBootstrapped)

@@ -13,7 +13,7 @@ internal sealed class BackupInvariants(SimulatedWorld world, Workload workload, 
     private const int RestoreOneIn = 4;
 
     /// <summary>Called when a backup stream was completed.</summary>
-    /// <param name="named">The captured state; its revision was sent with the stream.</param>
+    /// <param name="named">The state that the node captured for this backup.</param>
     /// <param name="begun">The highest revision known before the request; 0 if a stale backup is allowed.</param>
     public void Check(byte[] stream, KvView named, long begun)
     {

@@ -24,7 +24,7 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
     private long _fencedWith;
     private long _ids;
 
-    /// <summary>Only some seeds nest transactions. The regression test seeds are excluded, so that their runs do not change.</summary>
+    /// <summary>Only some seeds nest transactions. The condition matches no seed of a regression test, so those tests still reproduce the same runs.</summary>
     private bool NestsTransactions => world.Seed % 14 == 9;
 
     /// <summary>Draws a client's next request.</summary>
@@ -97,7 +97,7 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
     /// <summary>Called if the outcome is unknown, or the request was refused.</summary>
     public void OnNoResponse(int number, SimulatedRequest request)
     {
-        // The revocation may have been applied. Forget the lease, or it would seem to have expired too early.
+        // A revocation may have been applied even without a response. Forget the lease, so that its absence is not reported as an early expiry.
         _clients[number].Lease = request.Value == "revoke" ? 0 : _clients[number].Lease;
     }
 

@@ -11,7 +11,8 @@ namespace RaftStore.Simulation.Clients;
 /// order of other events.</remarks>
 internal sealed class SimulatedWatcher
 {
-    /// <summary>How long the watcher waits for a silent machine before it moves to another. Some restarts finish within this time.</summary>
+    /// <summary>How long the watcher waits for a silent machine before it moves to another. The timeout is long enough that a watcher sometimes stays with a
+    /// machine across a restart.</summary>
     private const long TimeoutUs = 1_000_000;
 
     private static readonly string[] Prefixes = ["", "key", "key3", "own"];
@@ -44,7 +45,7 @@ internal sealed class SimulatedWatcher
         long nowUs = _world.Events.NowUs;
         if (machine.Replica!.View is null && _random.OneIn(2))
         {
-            // Move to this machine, because it is loading a snapshot. A watch would rarely meet that case by chance.
+            // Move to this machine on purpose, to test a watch on a node that is loading a snapshot. Random moves would rarely cover that case.
             (_machine, _last) = (machine, (machine, machine.Incarnation, machine.Replica.Snapshots.Installed));
         }
 

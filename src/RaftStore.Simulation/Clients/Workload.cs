@@ -135,7 +135,8 @@ internal sealed class Workload
     public long DrawRetryUs() => _random.Between(0, MaxThinkUs);
 
     /// <summary>Draws when a client starts its next request, in microseconds.</summary>
-    /// <param name="dueUs">When its last request was due. If a rate is set, a late response does not delay the next request.</param>
+    /// <param name="dueUs">The time at which the client's previous request was scheduled to start. If a rate is set, a late response does not delay the next
+    /// request.</param>
     public long DrawDueUs(long dueUs)
     {
         int perSecond = _world.Profile.OperationsPerSecond;
@@ -248,7 +249,7 @@ internal sealed class Workload
     {
         public List<SimulatedClient> Clients { get; } = [];
 
-        /// <summary>How many responses the machine had sent at the last check; -1 if a client has sent a request since then.</summary>
+        /// <summary>The machine's response count when these clients were last polled. A new request sets it to -1 to force another poll.</summary>
         public long ResponsesSeen { get; set; } = -1;
     }
 }

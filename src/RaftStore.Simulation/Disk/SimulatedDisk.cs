@@ -232,7 +232,8 @@ public sealed class SimulatedDisk : IFileSystem
     }
 
     /// <inheritdoc/>
-    /// <remarks>A failure simulates a failed journal write. The file system then rejects every change until a remount restores the durable state.</remarks>
+    /// <remarks>An injected failure of this call behaves like a failed write to the file system's journal. The file system then rejects every change until a
+    /// remount restores the durable state.</remarks>
     public void SyncDirectory(string directory)
     {
         try

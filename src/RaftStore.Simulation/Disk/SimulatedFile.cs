@@ -35,7 +35,7 @@ internal sealed class SimulatedFile
     /// <summary>The durable image's current contents, for a later comparison.</summary>
     public DurableImage DurableImage => new((byte[]?[])_durable.Clone(), DurableLengthBytes);
 
-    /// <summary>Whether the first <c>bytes</c> bytes of the durable file still equal the given image. If the image is shorter than <c>bytes</c>, the lengths
+    /// <summary>Whether the durable file still equals the given image up to the offset <c>bytes</c>. If the image is shorter than <c>bytes</c>, the lengths
     /// must match too. Durable sectors are never changed in place, so sectors with the same reference need no comparison.</summary>
     public bool IsUnchanged(in DurableImage image, long bytes)
     {

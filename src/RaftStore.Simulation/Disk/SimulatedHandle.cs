@@ -11,7 +11,7 @@ internal sealed class SimulatedHandle(SimulatedDisk disk, string path, Simulated
     {
         disk.CheckSpace("pwrite", path, offsetBytes + source.Length - file.LengthBytes);
 
-        // Write first, because Operation may cut the power. A random part of this write then survives the cut.
+        // Write before calling Operation, so that if Operation cuts the power, a random part of this write survives.
         file.Write(offsetBytes, source);
         disk.Operation("pwrite", path, offsetBytes);
     }

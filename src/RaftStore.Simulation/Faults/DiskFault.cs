@@ -119,7 +119,8 @@ internal sealed class DiskFault
         }
         catch (LostEntriesException exception) when (machine.IsDamaged)
         {
-            // The damage and a power cut looked like a torn tail, so the node started. It learned of the lost entries from the leader's match index.
+            // The damage and a power cut looked like a torn tail, so the node started. It detected the loss when a heartbeat's commit index was beyond the
+            // end of its durable log.
             Replace(machine, exception);
             _world.Coverage.Hit("lost entries noticed, node replaced");
             return false;

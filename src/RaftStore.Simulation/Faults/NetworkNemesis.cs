@@ -201,7 +201,7 @@ internal sealed class NetworkNemesis
             return;
         }
 
-        // Low and high bandwidths are about equally likely. They range from almost zero to nearly enough for the traffic.
+        // Draw the bandwidth on a logarithmic scale, from almost zero to slightly less than the traffic needs.
         long bytesPerSecond = MinBytesPerSecond;
         while (bytesPerSecond < MaxBytesPerSecond && !_random.OneIn(4))
         {

@@ -39,7 +39,7 @@ internal sealed class DurabilityInvariants
             return;
         }
 
-        // Find the highest applied index that still had an older revision. The write's entry must come after that index.
+        // Find the highest applied index at which the store's revision was below the write's revision. The write's entry must come after that index.
         CheckQuorum(_states.GetViewBetween((0, 0), (revision - 1, long.MaxValue)).Max.Index + 1, $"revision {revision} was acknowledged");
     }
 

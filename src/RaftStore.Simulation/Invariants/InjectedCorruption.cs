@@ -68,7 +68,7 @@ internal sealed class InjectedCorruption(SimulatedWorld world)
     }
 
     /// <summary>Called when a client received a value. A corrupted value is excluded from the checks of writes.</summary>
-    /// <returns>True if the value is corrupted and that is expected. It is expected if this machine or a past or present leader is corrupted.</returns>
+    /// <returns>True if the value is corrupted. The run fails unless the injected corruption is in this machine or in a past or present leader.</returns>
     public bool IsExpected(SimulatedMachine machine, string? value)
     {
         if (!CorruptVersion.IsCorrupt(value))

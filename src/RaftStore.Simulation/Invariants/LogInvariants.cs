@@ -39,7 +39,7 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
     }
 
     /// <summary>I3: a committed entry is in the log of every later leader. The exception is a node that belatedly wins an election for an older term. That node
-    /// may lack the entry, because no quorum follows it any more.</summary>
+    /// may lack the entry, which is safe because a quorum has already moved to a newer term.</summary>
     public void BecameLeader(SimulatedMachine machine)
     {
         RaftNode core = machine.Replica!.Core;

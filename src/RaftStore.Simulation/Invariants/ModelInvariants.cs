@@ -22,10 +22,11 @@ internal sealed class ModelInvariants(ClusterInvariants invariants)
 
     public ModelKeyspace Keys => _store.Keys;
 
-    /// <summary>A real store for settings changes, which the model does not support. It is created lazily, so that the run catches its exceptions.</summary>
+    /// <summary>A real store that applies settings changes, because the model does not support them. It is created lazily, so that an exception from its
+    /// constructor is reported as a failure of the run.</summary>
     private KvStore Settings => field ??= new();
 
-    /// <summary>The highest revision that a node may have dropped as of the given log index, by compaction or by the retention settings.</summary>
+    /// <summary>The highest revision that compaction or the retention settings allow a node to drop at the given log index.</summary>
     public long DroppableAt(long index) => _entries[(int)index].Droppable;
 
     /// <summary>Called once for each committed batch, in order.</summary>

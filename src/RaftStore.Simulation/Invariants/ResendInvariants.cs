@@ -3,9 +3,9 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>A leader resends an entry to a follower only if the entry may have been lost. Slow links, paused processes and full windows lose nothing. If a
-/// leader resent entries whenever a follower is silent, the duplicates would saturate a slow link. A leader sends a snapshot only if its log no longer has the
-/// needed entries.</summary>
+/// <summary>A leader resends an entry to a follower only if the entry may have been lost. A slow link, a paused process or a full in-flight window only delays
+/// entries, and does not justify a resend. If a leader resent entries whenever a follower is silent, the duplicates would saturate a slow link. A leader sends
+/// a snapshot only if its log no longer has the needed entries.</summary>
 internal sealed class ResendInvariants(SimulatedWorld world, ClusterInvariants invariants)
 {
     /// <summary>How long resends are allowed after a fault. A follower rejects all appends after a lost append, and the rejection may arrive late.</summary>
@@ -31,7 +31,8 @@ internal sealed class ResendInvariants(SimulatedWorld world, ClusterInvariants i
         }
     }
 
-    // A leader must not send a snapshot if its log on disk has the entries. The transfer is slow, so the follower might need another snapshot afterwards.
+    // A leader must not send a snapshot if its log on disk has the entries. A snapshot transfer is slow, and the follower could fall so far behind meanwhile
+    // that it needs another snapshot.
     private void CheckNeeded(InstallSnapshot chunk)
     {
         if (world.Machine(chunk.To)?.Replica is { Status.Divergence: null } follower

@@ -57,8 +57,8 @@ internal static class ResourceLimitInvariants
         Check(id, "bytes of applied entries that are kept", mustKeep ? 0 : log.AppliedBytes, core.Options.CatchUpBytes);
         Check(id, "reads waiting for a confirmation", core.ReadsWaiting, core.Options.MaxPendingReads);
 
-        // UnappliedBytes must be zero when all entries are applied, because the leader uses it to reject proposals. The limit does not apply to inherited
-        // entries, the leader's first entry, or configuration entries.
+        // UnappliedBytes must be zero when all entries are applied, because the leader rejects proposals when it exceeds MaxUnappliedBytes. That limit does not
+        // apply to entries from earlier terms, the leader's first entry, or configuration entries.
         bool isAllApplied = log.AppliedIndex == log.Last.Index;
         SimAssert.That((log.UnappliedBytes == 0) == isAllApplied && log.UnappliedBytes >= 0,
             $"{id} has applied {log.AppliedIndex} of a log up to {log.Last} and counts {log.UnappliedBytes} bytes unapplied");

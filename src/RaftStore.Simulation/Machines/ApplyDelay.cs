@@ -36,7 +36,8 @@ internal sealed class ApplyDelay(SimulatedWorld world, SimulatedMachine machine)
         _isRunning = false;
         _busyUntilUs = world.Events.NowUs + spentUs;
 
-        // The event loop may check its clock just before the limit and then apply one more entry. Allow for that entry's put and dropped versions.
+        // The event loop may check its clock just before the limit and then apply one more entry. So add the time that one entry needs to write its key
+        // versions and drop old ones.
         long mostUs = Applier.SliceUs + ((2 + Applier.VersionsAtOnce) * _usPerStep);
         SimAssert.That(spentUs <= mostUs, $"{machine.Id} applies for {spentUs} µs without looking at its inputs, but the limit is {mostUs} µs");
         if (replica.HasWork)

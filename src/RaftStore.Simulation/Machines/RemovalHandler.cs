@@ -8,7 +8,7 @@ internal sealed class RemovalHandler
     /// <summary>The longest delay before a removed process stops. A real server polls for its removal ten times a second, and then shuts down.</summary>
     private const long MaxLeavingUs = 150_000;
 
-    /// <summary>On average, one peer connection is reopened every this many ticks (three seconds).</summary>
+    /// <summary>The mean interval between reconnections to a peer, in ticks (three seconds).</summary>
     private const int DialOneInTicks = 300;
 
     private readonly SimulatedWorld _world;

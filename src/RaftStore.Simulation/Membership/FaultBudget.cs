@@ -49,7 +49,7 @@ internal sealed class FaultBudget
         List<SimulatedMachine> broken = [];
         if (_random.OneIn(2) || _membership.IsChangingVoters || _world.Profile.FalsifiesHashes || _world.Profile.CorruptsState)
         {
-            // Break no machines: a pending membership change may need any of them, and a quarantined machine cannot take over as leader.
+            // Leave no machine broken: a pending membership change may need every machine, and a quarantined machine cannot replace a broken leader.
             return broken;
         }
 
@@ -67,7 +67,8 @@ internal sealed class FaultBudget
         return broken;
     }
 
-    /// <summary>The last committed configuration, and every newer configuration in a machine's log. Any elected leader uses one of them.</summary>
+    /// <summary>The last committed configuration, and every newer configuration in a machine's log. Whichever machine is elected leader, it uses one of these
+    /// configurations.</summary>
     private IEnumerable<Configuration> PossibleConfigurations()
     {
         (long index, Configuration committed) = _invariants.CommittedConfiguration;

@@ -11,8 +11,8 @@ internal sealed class MembershipWorkload
 {
     private const int Operators = 2;
 
-    /// <summary>How long a request may still take effect after the operator's timeout, in microseconds. This exceeds the longest frame delay. It also exceeds
-    /// the time for which a paused leader can keep both its leadership and the queued request.</summary>
+    /// <summary>How long a request may still take effect after the operator's timeout, in microseconds. The value exceeds the longest frame delay, and the
+    /// longest pause after which a leader could still be leader and process the queued request.</summary>
     private const long LingerUs = 3_000_000;
 
     private readonly SimulatedWorld _world;
@@ -70,7 +70,8 @@ internal sealed class MembershipWorkload
         joiner.Begin();
     }
 
-    /// <summary>Handles a member that has lost its disk. A learner is removed here; a voter is replaced by the next join request.</summary>
+    /// <summary>Handles a member that has lost its disk. Removes the member if it is a learner. A voter stays until the next join request replaces
+    /// it.</summary>
     public void RemoveLostMember(NodeId member, bool isLearner)
     {
         if (isLearner && _world.DrawRunning(_random) is { } asked)

@@ -14,7 +14,7 @@ internal sealed class SimulatedLink
     /// <summary>The capacity of each connection in bytes per second; 0 for no limit.</summary>
     public long BytesPerSecond { get; set; }
 
-    /// <summary>When a frame was last lost, refused, reordered or duplicated, or the connections were replaced; -1 if never.</summary>
+    /// <summary>The time of the last fault; -1 if there was none. A fault is a reconnection, or a lost, refused, reordered or duplicated frame.</summary>
     public long LastFaultUs { get; set; } = -1;
 
     /// <summary>The connections by channel.</summary>

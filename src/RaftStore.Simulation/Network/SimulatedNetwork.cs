@@ -97,7 +97,7 @@ public sealed class SimulatedNetwork
     /// <summary>True if a partition blocks the given direction.</summary>
     public bool IsCut(NodeId from, NodeId to) => LinkOf(from, to).Partitions > 0;
 
-    /// <summary>The last time when a frame in the given direction may have been lost, repeated or out of order; -1 if never.</summary>
+    /// <summary>The time of the last fault on the given link that could have lost, duplicated or reordered a frame; -1 if there was none.</summary>
     public long LastFaultUs(NodeId from, NodeId to) => LinkOf(from, to).LastFaultUs;
 
     /// <summary>Sends a copy of a frame.</summary>

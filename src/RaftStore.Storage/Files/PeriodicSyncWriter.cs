@@ -5,8 +5,8 @@ namespace RaftStore.Storage.Files;
 /// <param name="file">The file. This object takes ownership of it.</param>
 internal sealed class PeriodicSyncWriter(IFile file) : IDisposable
 {
-    /// <summary>Maximum unsynced bytes. A disk that writes 100 MiB/s syncs this much in 20 ms. With a lower limit, a spinning disk would lose half its
-    /// speed.</summary>
+    /// <summary>Maximum unsynced bytes. A disk that writes 100 MiB/s syncs this much in 20 ms. Syncing more often would halve the throughput of a spinning
+    /// disk.</summary>
     internal const int MaxUnsyncedBytes = 2 << 20;
 
     private long _syncedBytes;

@@ -22,8 +22,8 @@ internal sealed class SnapshotReceiver : IDisposable
     /// <summary>The snapshot being received.</summary>
     internal SnapshotMetadata Metadata { get; }
 
-    /// <summary>How many bytes of the file have been received without a gap. Bytes from an earlier process are rewritten gradually as chunks arrive, and count
-    /// only once they are rewritten.</summary>
+    /// <summary>How many bytes of the file have been received without a gap. Bytes received before a restart are written to the file again, a part with each
+    /// new chunk, and are counted only after that.</summary>
     internal long HeldBytes => _file.WrittenBytes;
 
     /// <summary>Continues with the existing file if it begins with <paramref name="header"/>; otherwise starts a new one.</summary>

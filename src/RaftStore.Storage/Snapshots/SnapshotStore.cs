@@ -94,8 +94,8 @@ public sealed class SnapshotStore
         return new SnapshotFileReader(file, path, _cluster, () => _reading.Remove(snapshot.FileName));
     }
 
-    /// <summary>Marks a snapshot as damaged. It is no longer sent, and the next snapshot replaces it. Until then the file is kept, because the log no longer
-    /// has the snapshot's entries.</summary>
+    /// <summary>Marks a snapshot as damaged. It is no longer sent, and the next snapshot replaces it. The file is kept until it is replaced, because the log no
+    /// longer has the entries that the snapshot covers.</summary>
     public void MarkDamaged(SnapshotFile snapshot)
     {
         _damaged.Add(snapshot.FileName);

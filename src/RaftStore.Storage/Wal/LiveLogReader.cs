@@ -20,15 +20,15 @@ public sealed class LiveLogReader(string directory, ClusterId cluster)
     /// <summary>Term and vote at the last read.</summary>
     public HardState HardState { get; private set; }
 
-    /// <summary>The term of the entry at an index, as startup would find it; -1 if there is no such entry. Entries covered by the snapshot have the snapshot's
-    /// term.</summary>
+    /// <summary>The term of the entry at an index, as startup would find it; -1 if there is no such entry. For any index that the snapshot covers, returns the
+    /// term of the snapshot's last entry.</summary>
     public long TermAt(long index) => index <= _snapshot.Index ? _snapshot.Term : index <= Last.Index ? _scanned!.Replay.Extent.IdAt(index).Term : -1;
 
     /// <summary>Reads the log.</summary>
     /// <param name="files">The disk.</param>
     /// <param name="snapshot">As for <see cref="WriteAheadLog.Open"/>.</param>
     /// <param name="isUnchanged">Given a path and a length n, returns true if the file's first n bytes have not changed since the last successful read. If the
-    /// file was shorter than n bytes at that time, the whole file must be unchanged. If in doubt, return false; then everything is read again.</param>
+    /// file had fewer than n bytes, returns true only if the whole file is unchanged. If in doubt, return false; then everything is read again.</param>
     /// <exception cref="DataDirectoryException">No log exists, or <see cref="WriteAheadLog.Open"/> would reject it. The next read then starts from
     /// scratch.</exception>
     public void Read(IFileSystem files, EntryId snapshot, Func<string, long, bool> isUnchanged)

@@ -78,7 +78,7 @@ internal sealed class LogMetadata
         Last = last;
         _totalBytes += recordBytes;
 
-        // The bytes of the truncated entries are still on disk. They count as purged when the last surviving entry before them is purged.
+        // The bytes of the truncated entries are still on disk. Attribute those bytes to the new last entry, so that they are purged with it.
         while (_marks.Count > 0 && _marks[^1].LastIndex >= last.Index)
         {
             _marks.RemoveAt(_marks.Count - 1);
@@ -108,7 +108,8 @@ internal sealed class LogMetadata
         CoveredIndex = Math.Max(CoveredIndex, index);
     }
 
-    /// <summary>Returns the index to purge up to, so that at most the given number of bytes remain. The index is rounded up to a mark.</summary>
+    /// <summary>Returns the index to purge up to, so that at most the given number of bytes remain. The index is rounded up to the next sampled index (a
+    /// mark).</summary>
     internal long IndexBefore(long bytes)
     {
         if (_totalBytes - _purgedTotalBytes <= bytes)

@@ -13,7 +13,7 @@ public sealed record LogSlice(EntryId Before, IReadOnlyList<EntryBatch> Batches)
 /// <see cref="SegmentMap"/> is replaced before a segment is recycled, so the reader can distinguish a purge from corruption.</remarks>
 public sealed class LogReader
 {
-    /// <summary>The maximum number of cached read positions. Each follower that is catching up needs one position, so any excess positions are stale.</summary>
+    /// <summary>The maximum number of cached read positions. Only one position is needed for each follower that is catching up.</summary>
     private const int MaxCursors = 16;
 
     private readonly IFileSystem _files;
@@ -45,7 +45,7 @@ public sealed class LogReader
     public EntryId Base => _map.Base;
 
     /// <summary>Reads the batches after the last entry whose index and term do not exceed <paramref name="notAfter"/>.</summary>
-    /// <param name="notAfter">The upper bound for the index and term of the entry before the result.</param>
+    /// <param name="notAfter">The upper bound for the index and term of the entry after which reading starts.</param>
     /// <param name="upTo">Reading stops at the batch that contains this index. The index must be committed, and durable on this node.</param>
     /// <param name="maxBytes">Stop before the result exceeds this many bytes; a single larger batch is returned alone.</param>
     /// <returns>Null if the requested entries were purged.</returns>
@@ -157,7 +157,7 @@ public sealed class LogReader
 
             if (_batches.Count == 0 && batch.FirstIndex <= _last.Index)
             {
-                // The requested entry is inside this batch, and batches are never split.
+                // The first requested entry is in the middle of this batch. Batches are never split, so return the whole batch.
                 _before = batch.FirstIndex - 1 == map.Base.Index
                     ? map.Base : new EntryId(batch.FirstIndex - 1, batch.FirstIndex == 1 ? 0 : map.TermAt(batch.FirstIndex - 1));
             }

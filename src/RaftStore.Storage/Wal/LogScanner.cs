@@ -16,8 +16,8 @@ internal sealed class ScannedLog
 
     internal required LogReplay Replay { get; init; }
 
-    /// <summary>The segment to report if the start of the log is missing. Normally this is the oldest segment in use. If the preceding file still exists, that
-    /// file is reported instead, because its header may be damaged.</summary>
+    /// <summary>The segment to report if the start of the log is missing. This is the oldest segment in use, unless the file with the previous sequence number
+    /// exists: that file may be the missing segment, with a damaged header.</summary>
     internal long GapSequence
     {
         get
@@ -51,8 +51,8 @@ internal sealed class ScannedLog
 
 /// <summary>The result of an earlier scan of the same log. With this result, the next scan reads only the new records.</summary>
 /// <param name="Log">The earlier scan's result. The next scan modifies this object, so discard it if that scan fails.</param>
-/// <param name="IsUnchanged">Given a path and a length n, returns true if the file's first n bytes have not changed since the earlier scan. If the file was
-/// shorter than n bytes at that time, the whole file must be unchanged.</param>
+/// <param name="IsUnchanged">Given a path and a length n, returns true if the file's first n bytes have not changed since the earlier scan. If the file had
+/// fewer than n bytes, returns true only if the whole file is unchanged.</param>
 internal readonly record struct CachedScan(ScannedLog Log, Func<string, long, bool> IsUnchanged);
 
 /// <summary>Reads the segments at startup. The scanner follows the chain of records from the oldest segment. Where the chain stops, <see cref="RecoveryTable"/>
@@ -251,7 +251,7 @@ internal sealed class LogScanner
         log.Spares.Clear();
         log.Leftovers.Clear();
 
-        // The earlier scan succeeded, so it must have passed its durable end.
+        // If the durable end is unchanged, the earlier scan has already reached it.
         _passedDurableEnd |= log.ReadBy.Durable == _durable;
         log.ReadBy = log.ReadBy with { Durable = _durable };
         PassDurableEnd(log);

@@ -8,7 +8,7 @@ namespace RaftStore.Storage.Wal;
 /// <param name="ReservedBytes">Bytes that can be written without asking the file system for more space.</param>
 /// <param name="IsPreallocating">True while a spare segment is being created, so more space will soon be available.</param>
 /// <param name="LogBytes">Bytes of the log since the last purge.</param>
-/// <param name="SyncMicroseconds">How long the write and the sync took; 0 if nothing was written and only the space has changed.</param>
+/// <param name="SyncMicroseconds">How long the write and the sync took; 0 if this report only announces a change in disk space.</param>
 public readonly record struct LogCompletion(PersistToken Token, long ReservedBytes, bool IsPreallocating, long LogBytes, long SyncMicroseconds);
 
 /// <summary>Group commit: takes everything in the queue, writes it, syncs once and reports once. Any thread may use this class, but only one thread at a time
@@ -16,14 +16,14 @@ public readonly record struct LogCompletion(PersistToken Token, long ReservedByt
 public sealed class LogWriter
 {
     /// <summary>Maximum queued bytes. A leader refuses writes once 128 MiB are waiting to be written, and a follower's unacknowledged entries are bounded by
-    /// the leader's in-flight window. This limit is far above both, so only a bug can reach it.</summary>
+    /// the leader's in-flight window. The queue therefore stays far below this limit unless there is a bug.</summary>
     private const long MaxQueuedBytes = 1L << 30;
 
-    /// <summary>The delay before retrying to create a spare segment on a full disk, in microseconds. Frequent retries would be harmful, because each attempt
-    /// fills the disk again until an operator frees space.</summary>
+    /// <summary>The delay before retrying to create a spare segment on a full disk, in microseconds. Each attempt briefly uses up the remaining free space, so
+    /// attempts must be infrequent.</summary>
     private const long SpareRetryMicroseconds = 1_000_000;
 
-    /// <summary>Maximum bytes per sync. With this limit, even a slow disk completes syncs often enough that the node does not consider the disk hung.</summary>
+    /// <summary>Maximum bytes per sync. The limit keeps each sync short, so that a slow disk is not mistaken for a hung disk.</summary>
     private const long MaxSyncBytes = 4 << 20;
 
     private readonly WriteAheadLog _log;
@@ -140,7 +140,8 @@ public sealed class LogWriter
         }
     }
 
-    /// <summary>Queues a checkpoint, replacing any queued checkpoint. It is written after all earlier requests, so its entry is already in the log.</summary>
+    /// <summary>Queues a checkpoint, replacing any queued checkpoint. The checkpoint is written after all earlier requests, so it never refers to an entry that
+    /// is not yet in the log.</summary>
     public void Enqueue(Checkpoint checkpoint)
     {
         lock (_gate)
@@ -193,8 +194,8 @@ public sealed class LogWriter
     }
 
     /// <summary>Writes and syncs the oldest queued requests, up to a size limit. If the queue is empty, runs the next housekeeping step.</summary>
-    /// <returns>Null if there was nothing to write or report. If housekeeping changed the available space, the completion repeats the last token. This notifies
-    /// a caller that is waiting for space.</returns>
+    /// <returns>Null if there was nothing to write or report. If housekeeping changed the available space, returns a completion with the previous token, to
+    /// notify a caller that is waiting for space.</returns>
     /// <exception cref="StorageIoException">A write or a sync failed: the node must stop (exit code 4).</exception>
     public LogCompletion? RunOnce()
     {
@@ -325,7 +326,7 @@ public sealed class LogWriter
         long logBytes = purgeIndex > _log.CoveredIndex ? 0 : _log.LengthBytes;
         bool wantsSpare = _log.WantsSpare;
 
-        // The disk counts as full until a whole spare segment is ready, either new or recycled. Writing one slice of a spare does not prove that the rest fits.
+        // A full disk counts as full until a whole spare segment is ready, because there may be room for only part of the segment.
         _isDiskFull &= wantsSpare;
         bool isPreallocating = wantsSpare && !_isDiskFull;
         bool changed = reservedBytes != _reservedBytes || logBytes != _logBytes || isPreallocating != _isPreallocating;

@@ -9,7 +9,7 @@ internal enum RecordScanResult
     /// <summary>Zeros, or the end of the file.</summary>
     Nothing,
 
-    /// <summary>Old bytes that the last process did not write. They come from a recycled segment, or from an earlier process's lost write.</summary>
+    /// <summary>Leftover bytes from before the segment was recycled, or from an unfinished write of a process older than the last one.</summary>
     Stale,
 
     /// <summary>A header with the expected position and the latest epoch, but a wrong checksum.</summary>

@@ -4,8 +4,8 @@ namespace RaftStore.Storage.Wal;
 
 /// <summary>The information that another thread needs to read the log. Immutable: the log's thread publishes a new map after each change.</summary>
 /// <param name="Base">The entry before the first retained entry.</param>
-/// <param name="Terms">The term and first index of each run of entries with the same term. Truncated entries remain in the segments. They are recognized
-/// because their term is lower than the term listed here.</param>
+/// <param name="Terms">The term and first index of each run of entries with the same term. Truncated entries remain in the segments; a reader recognizes them
+/// because their term is lower than the term listed for their index.</param>
 /// <param name="Segments">Every segment in use, oldest first, each with the log's last index at the time the segment was started.</param>
 /// <param name="Epoch">The epoch of the newest records.</param>
 internal sealed record SegmentMap(EntryId Base, ImmutableArray<(long FirstIndex, long Term)> Terms, ImmutableArray<(long Sequence, long BeforeIndex)> Segments,

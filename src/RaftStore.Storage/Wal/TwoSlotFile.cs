@@ -88,8 +88,8 @@ internal sealed class TwoSlotFile : IDisposable
         }
     }
 
-    /// <summary>Writes a value to both slots, syncing the first slot before writing the second. The newer slot is overwritten last, because the older slot may
-    /// be damaged, which would leave no intact copy.</summary>
+    /// <summary>Writes a value to both slots, syncing the first slot before writing the second. The older slot is written first, because the newer slot may
+    /// hold the only intact copy.</summary>
     internal void WriteBothDurably(ReadOnlySpan<byte> payload)
     {
         _sequence++;

@@ -14,7 +14,7 @@ public sealed class WalOptions
     /// follower that is further behind gets the snapshot. If the disk fills up, these entries are released.</summary>
     public long MaxRetainedBytes { get; init; } = 1L << 30;
 
-    /// <summary>How many bytes to retain: at most a quarter of the available space (free space plus the log's size). The rest is for the next snapshot, and for
-    /// the entries written before that snapshot.</summary>
+    /// <summary>How many bytes to retain: at most a quarter of the available space (free space plus the log's size). The other three quarters are left for new
+    /// entries and the next snapshot.</summary>
     internal long RetainedBytes(long availableBytes) => Math.Min(MaxRetainedBytes, availableBytes / 4);
 }

@@ -116,8 +116,8 @@ public sealed class WriteAheadLog : IDisposable
     /// <summary>True if no spare segment is ready: call <see cref="PrepareSpare"/> when there is nothing else to do.</summary>
     public bool WantsSpare => _pool.NeedsSpare && _failure is null;
 
-    /// <summary>True if the spare segment is behind schedule and must be written even though the log is busy. The schedule starts when the current segment is a
-    /// quarter full, and completes the spare when the segment is three quarters full.</summary>
+    /// <summary>True if the spare segment is behind schedule and must be written even though the log is busy. Writing the spare should start when the current
+    /// segment is a quarter full, and finish when that segment is three quarters full.</summary>
     internal bool IsSpareLate => WantsSpare && _pool.BuiltBytes < 2 * (_writer.EndBytes - (_options.SegmentBytes / 4));
 
     /// <summary>Adds a request to the next <see cref="Sync"/>. The request's hard state is durable when this returns, so no entry can reach the disk before its
@@ -205,7 +205,7 @@ public sealed class WriteAheadLog : IDisposable
 
         try
         {
-            // The durable end on disk may be out of date. Sync it, so that it never points to a recycled segment.
+            // Sync the durable end first. Otherwise, after a power failure, its old value could point to a recycled segment.
             _durable.DataSync();
             for (int done = 0; done < count; done++)
             {

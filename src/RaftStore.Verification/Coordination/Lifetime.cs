@@ -5,7 +5,7 @@ namespace RaftStore.Verification.Coordination;
 /// <param name="Calls">The acknowledged grant, then all other requests. Each request was sent after the previous request completed or was abandoned.</param>
 public sealed record Lifetime(long TtlUs, IReadOnlyList<Call> Calls)
 {
-    /// <summary>The allowed clock error. Cluster time moves in ticks of 10 ms, or 1 % of the shortest lease. A node's clock may also run faster than the
+    /// <summary>The allowed clock error. It covers the 10 ms resolution of cluster time (1 % of the shortest lease), and a node's clock running faster than the
     /// clients' clock.</summary>
     private const int ClockErrorPercent = 5;
 
@@ -16,8 +16,8 @@ public sealed record Lifetime(long TtlUs, IReadOnlyList<Call> Calls)
     internal long SafeTtlUs => TtlUs * (100 - ClockErrorPercent) / 100;
 
     /// <summary>The earliest time at which the lease or the lock ownership may end.</summary>
-    /// <remarks>A renewal counts from the time it was sent, and only if it was acknowledged. A release counts from the time it was sent, unless it was refused.
-    /// So a slow client, node or network can only make this time earlier.</remarks>
+    /// <remarks>The TTL is measured from when the last acknowledged grant or renewal was sent. A release that was not refused ends the ownership when it is
+    /// sent. Because only send times are used, delays cannot cause a false violation.</remarks>
     internal long SafeUntilUs() => Math.Min(
         Calls.Last(call => call is { Kind: CallKind.Grant or CallKind.Renewal, IsDone: true }).SentUs + SafeTtlUs,
         Calls.FirstOrDefault(call => call is { Kind: CallKind.Release, Outcome: CallOutcome.Done or CallOutcome.Unknown })?.SentUs

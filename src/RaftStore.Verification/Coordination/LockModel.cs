@@ -15,7 +15,7 @@ public static class LockModel
         Lifetime[] byToken = [.. holds.OrderByDescending(TokenOf)];
         ILookup<long, long> revisions = byToken.SelectMany(AppliedWrites).ToLookup(write => write.Token, write => write.Revision);
 
-        // Two of the grants with a higher token: the one with the lowest token (Next), and the one that completed first (First).
+        // Among the grants with a higher token than the current hold, Next has the lowest token and First completed earliest.
         (Call Next, Call First)? later = null;
         foreach (Lifetime hold in byToken)
         {

@@ -6,7 +6,7 @@ namespace RaftStore.Verification.Coordination;
 /// <remarks>All writes of a session go to one new key, and write N + 1 is sent only after write N was acknowledged. So write N must create version N.</remarks>
 public static class SessionModel
 {
-    /// <summary>How many results a session keeps. Write N allows the cluster to discard the results up to N - ResultsKept.</summary>
+    /// <summary>How many results a session keeps. After write N, the cluster may discard the results of writes 1 to N - ResultsKept.</summary>
     public const int ResultsKept = 2;
 
     /// <summary>The first broken rule; null if there is none.</summary>

@@ -69,8 +69,8 @@ internal sealed record KeyEvent
     /// <summary>True if the operation certainly took effect. Otherwise it may take effect later or never.</summary>
     public bool IsCertain { get; init; } = true;
 
-    /// <summary>True if the operation reads a past revision. Its position in the order depends only on that revision. The revision must have been created
-    /// before the response.</summary>
+    /// <summary>True if the operation reads a past revision. Such a read is ordered by that revision, not by its send time. The revision must have been created
+    /// before the response arrived.</summary>
     public bool IsPast { get; init; }
 
     /// <summary>Returns a copy of the event with an unknown outcome. A read then proves nothing, and a write may or may not have happened.</summary>
@@ -81,7 +81,7 @@ internal sealed record KeyEvent
         To = long.MaxValue,
         Revision = -1,
         Floor = RevisionLowerBound.None,
-        // Keep the condition, but drop what a delete observed.
+        // Without a response, only the request's own condition applies: a delete no longer proves that the key existed.
         Requirement = Source.Condition switch
         { { IsAbsent: true } => KeyRequirement.Absent, { IsExists: true } => KeyRequirement.Present, { IsRevision: true } => KeyRequirement.Revision,
             _ => KeyRequirement.Any

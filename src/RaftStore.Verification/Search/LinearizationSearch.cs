@@ -14,11 +14,11 @@ internal enum SearchOutcome
 /// <remarks> Four more rules keep the search short. A read that matches the state is linearized at once and never reconsidered. Such a read changes nothing, so
 /// it can always come first. A value is not overwritten while a remaining read observes it, because no value is written twice. Writes with known revisions have
 /// a fixed order, and a response's revision fixes the operation's position among these writes. An optional write is tried only if the next operation does not
-/// match the state without it (see <see cref="SearchProblem"/>). </remarks>
+/// match the current state (see <see cref="SearchProblem"/>). </remarks>
 internal sealed class LinearizationSearch
 {
-    /// <summary>The sequences of optional writes to try before an operation that does not match the state. Two writes are enough, because one deletion and one
-    /// put can reach any state. "Conditional" means a write whose condition is the current revision.</summary>
+    /// <summary>The sequences of optional writes to try before an operation that does not match the state. No sequence needs more than two writes, because one
+    /// deletion and one put can reach any state. The "Conditional" choices are writes that require the key's current revision.</summary>
     private static readonly OptionalWriteChoice[][] Chains =
     [
         [],
@@ -138,11 +138,11 @@ internal sealed class LinearizationSearch
         return false;
     }
 
-    /// <summary>True if a read can be linearized here without trying alternatives. No alternatives are needed if the read leaves the search state unchanged,
-    /// because no other operation is affected. Otherwise, the read's revision S forces every later write to have a higher revision, so the read might have to
-    /// come later. However, a read that matches the current state cannot match after a later write with a known revision. A read that saw a value cannot match
-    /// after any later write. In the remaining case, the key is deleted and recreated (or the reverse) before the read's later position. This case requires a
-    /// put with an unknown revision or, for <see cref="KeyRequirement.NotRevision"/>, any write with an unknown revision.</summary>
+    /// <summary>True if a read can be linearized here without trying alternatives. This is safe if the read leaves the search state unchanged. Otherwise, the
+    /// read forces all later writes to have a revision above its own, so the search may also have to try the read after some of those writes. That is necessary
+    /// only if the read could still match there. A read that saw a value could not, and no read could after a write with a known revision. So alternatives
+    /// matter only if there is a put with an unknown revision (the key may be deleted and recreated, or the reverse) or, for
+    /// <see cref="KeyRequirement.NotRevision"/>, any write with an unknown revision.</summary>
     private bool MayBeForced(in RequiredOperation placed, in SearchState after) =>
         after == _state || placed.Revision < 0 || placed.Requirement is KeyRequirement.Value
             || (placed.Requirement is KeyRequirement.Absent or KeyRequirement.Present && !_problem.HasPutOfUnknownRevision);

@@ -4,8 +4,8 @@ namespace RaftStore.Verification.Search;
 
 /// <summary>The visited positions of a search: which operations are linearized, and the key's state after them. A position that failed once always fails, so it
 /// is not entered again.</summary>
-/// <remarks>Positions are stored and compared bit by bit. Operations are linearized roughly in the order they were sent. So the leading bits of a position are
-/// all set, and the cache stores only the words from the first remaining operation onwards.</remarks>
+/// <remarks>A position has one bit per operation, and positions are compared exactly. Operations are linearized roughly in the order they were sent, so the
+/// leading bits are all set. The cache omits those leading words, and stores a position from its first remaining operation onwards.</remarks>
 internal sealed class SearchCache(long maxBytes)
 {
     private const int HeaderWords = 6;

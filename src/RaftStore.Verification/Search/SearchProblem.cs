@@ -28,15 +28,15 @@ internal enum OptionalWriteKind
 /// <remarks>
 /// <para><b>What is left out, and why that is safe.</b> A write with an unknown outcome has certainly happened if a client saw its value. Such a write becomes
 /// an ordinary operation that ends when the value was first seen. A write that nobody saw is optional. Take any valid order in which an optional write u takes
-/// effect. If the next operation does not depend on the state, that operation is an unconditional write and overwrites u. Then the order is also valid without
-/// u. So u is needed only if the very next operation depends on u's effect. Nobody saw an optional put's value, so the next operation can learn only that the
-/// key exists or has changed. Its requirement is then <see cref="KeyRequirement.Present"/>, <see cref="KeyRequirement.NotRevision"/>, or a revision that no
-/// known write has. A put is dropped unless such an operation ends after the put was sent. Likewise, a deletion is needed only before an operation that found
-/// the key absent or changed, or before a needed optional put-if-absent.</para>
+/// effect. If the next operation is an unconditional write, it overwrites u, and the order is also valid without u. So u is needed only if the very next
+/// operation depends on u's effect. Nobody saw an optional put's value, so the next operation can learn only that the key exists or has changed. Such an
+/// operation requires <see cref="KeyRequirement.Present"/>, <see cref="KeyRequirement.NotRevision"/>, or a revision that no known write has. An optional put is
+/// kept only if one of these operations ends after the put was sent. Likewise, a deletion is needed only before an operation that found the key absent or
+/// changed, or before a needed optional put-if-absent.</para>
 /// <para><b>Optional writes of one kind are interchangeable</b>: every deletion removes the key, and every unseen put writes an unseen value. So writes of one
 /// kind differ only in their send times. Any valid order stays valid if these writes are used in send order. So each kind is a queue that is consumed in order,
 /// and a search position only stores how many writes were used. A write conditional on a revision can take effect only while the key is at that revision. The
-/// key is at each revision only once, so such writes need no count.</para>
+/// key never returns to a revision, so such a write cannot be used twice and need not be counted.</para>
 /// </remarks>
 internal sealed class SearchProblem
 {
@@ -135,7 +135,7 @@ internal sealed class SearchProblem
         long from = entry.From;
         if (entry.IsPast)
         {
-            // A historical read may be linearized long before it was sent. It must still follow the last write at or before its revision.
+            // A historical read is ordered by the revision it reads, not by its send time: it follows the last write at or before that revision.
             from = facts.NewestUpTo(entry.Revision)?.Event.From ?? long.MinValue;
         }
 

@@ -4,7 +4,8 @@ namespace RaftStore.Verification.Search;
 /// <param name="Value">The number of the key's value, from 1; 0 if the key does not exist; <see cref="Unseen"/> for a value that nobody saw.</param>
 /// <param name="MinRevision">The revision of the last write or, if that is unknown, a lower bound for it.</param>
 /// <param name="CompletedAt">The highest revision of any response linearized so far; a later write must have a higher revision.</param>
-/// <param name="IsBound">True if a later operation proves that the last write's unknown revision is <c>MinRevision</c>.</param>
+/// <param name="IsBound">True if <c>MinRevision</c> is exact rather than a lower bound, because an operation after the last write required that
+/// revision.</param>
 internal readonly record struct SearchState(int Value, long MinRevision, long CompletedAt, bool IsBound)
 {
     public const int Absent = 0;

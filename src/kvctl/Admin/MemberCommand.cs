@@ -233,7 +233,7 @@ internal static class MemberCommand
             return;
         }
 
-        // Only the leader knows which members are healthy. If there is no leader, the response came from another node.
+        // Only the leader knows which members are healthy. Without a leader, another node responds and the health is unknown.
         bool isFromLeader = IsFromLeader(cluster);
 
         // During a replacement, the old and the new member have the same name until the new member becomes a voter.

@@ -155,7 +155,7 @@ internal static class TlsCommand
         request.CertificateExtensions.Add(new X509EnhancedKeyUsageExtension([.. usages], critical: false));
         request.CertificateExtensions.Add(X509AuthorityKeyIdentifierExtension.CreateFromCertificate(ca, true, false));
 
-        // A certificate must not be valid before or after its CA.
+        // A certificate's validity period must lie within that of its CA.
         (DateTimeOffset from, DateTimeOffset until) = (DateTimeOffset.UtcNow - ClockSkew, DateTimeOffset.UtcNow.AddDays(days));
         try
         {

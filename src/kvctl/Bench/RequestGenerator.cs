@@ -51,8 +51,8 @@ internal sealed class KeySequence(long first, long end)
 {
     private long _next = first;
 
-    /// <summary> Key numbers that no earlier run used. The first number is the Unix time in milliseconds, multiplied by 100,000. Two runs can overlap only
-    /// above 100 million writes per second. 18 digits are enough until the year 2286. </summary>
+    /// <summary> Key numbers that no earlier run used. The first number is the Unix time in milliseconds, multiplied by 100,000. A run would have to exceed 100
+    /// million writes per second to reach the numbers of a later run. The numbers fit in 18 digits until the year 2286. </summary>
     public static KeySequence Unused() => new(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() * 100_000, long.MaxValue);
 
     /// <summary>The next number; null if there are no more.</summary>

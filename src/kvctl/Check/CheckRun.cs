@@ -25,7 +25,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
     /// <summary>Runs the check. Always ends the faults, revokes the leases and deletes the keys before it returns.</summary>
     public async Task<CheckSummary> RunAsync(CancellationToken cancellationToken)
     {
-        // The prefix is new, so this deletes nothing. It only checks that the user has write permission for the prefix.
+        // Check that the user may write under the prefix. The prefix is new, so nothing is deleted.
         await DeletePrefixAsync(cancellationToken);
         NodeConnection[] connections =
             [.. members.Nodes.Select(node => new NodeConnection(node, _clock, options.RequestTimeout, options.Tls, options.Authorization)

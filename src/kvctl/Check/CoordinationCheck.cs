@@ -8,7 +8,7 @@ internal sealed class CoordinationCheck
     /// <summary>The key prefix of the lease, session and lock clients, relative to the run's prefix.</summary>
     public const string Folder = "c/";
 
-    /// <summary>The number of clients of each kind. With three, a lock has a holder and a queue.</summary>
+    /// <summary>The number of clients of each kind. With three lock clients, one holds the lock while two wait for it.</summary>
     private const int ClientsPerKind = 3;
 
     /// <summary>The maximum number of reported violations of one rule.</summary>

@@ -19,7 +19,7 @@ internal static class ClusterChecks
         MemberRow[] voters = [.. view.Rows.Where(row => row.Member?.Role == "voter")];
         int responding = voters.Count(row => row.Status is not null);
 
-        // The leader may be up even if kvctl cannot reach it. Any healthy member proves that, because only a leader reports health.
+        // The leader may be up even if kvctl cannot reach it. Only a leader reports health, so a member reported as healthy implies that there is a leader.
         bool hasLeader = view.HasReachableLeader || view.Rows.Any(row => row.Member?.Healthy == true);
         if (!view.HasReachableNode)
         {

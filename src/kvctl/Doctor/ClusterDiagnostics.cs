@@ -20,7 +20,8 @@ internal sealed record ClusterDiagnostics(ClusterView View, IReadOnlyList<NodeDi
         ClusterView view = await ClusterView.TakeAsync(session, cancellationToken);
         MemberRow[] reachable = [.. view.Rows.Where(row => row.Status is not null)];
 
-        // An idle member can report its hash at its last applied index. A busy member keeps hashes only for the last few multiples of 1,000.
+        // Request hashes at two indexes: the highest applied index, which idle members can report, and a recent multiple of 1,000, for which busy members keep
+        // a hash.
         long[] indexes = [.. new[] { reachable.Max(row => row.Status!.AppliedIndex as long?), reachable.Min(row => row.Status!.StateHash?.Index) }
             .OfType<long>().Distinct()];
         NodeDiagnostics[] nodes = await Task.WhenAll(reachable.Select(async row => new NodeDiagnostics(row.Name ?? row.Address!, row.Endpoint!, row.Status!)

@@ -53,7 +53,8 @@ internal static class NodeChecks
             yield break;
         }
 
-        // The median is the reference, so that one wrong clock does not make the others look wrong. This machine's clock breaks a tie.
+        // The median is the reference, so that one wrong clock does not make the others look wrong. Of two middle clocks, use the one closer to this machine's
+        // clock.
         NodeDiagnostics reference = nodes[((nodes.Length - 1) / 2)..((nodes.Length / 2) + 1)].MinBy(node => node.Clock!.Ahead.Duration())!;
         foreach ((string? name, ClockOffset clock) in nodes.Select(node => ((string?)node.Name, node.Clock!)).Append((null, new(default, default))))
         {

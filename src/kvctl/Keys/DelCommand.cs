@@ -75,7 +75,8 @@ internal static class DelCommand
                     cancellationToken: cancellationToken);
                 bool isLast = page.Items.Count < 2 || (page.Cursor is null && pageSize == ListOptions.MaxPageSize);
 
-                // Leave the page's last key for the next batch. A range's end is exclusive, and appending a byte to that key could exceed the key size limit.
+                // Leave the page's last key for the next batch. Including it would require an exclusive range end that is one byte longer than the key, which
+                // could exceed the key size limit.
                 KeyRange batch = isLast ? everything : KeyRange.Between(page.Items[0].Key, page.Items[^1].Key);
                 if (await TryDeleteAsync(session.Client, batch, cancellationToken) is not { } result)
                 {

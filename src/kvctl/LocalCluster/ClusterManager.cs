@@ -266,7 +266,7 @@ internal sealed class ClusterManager
         // An earlier attempt to replace the node may have completed this step already.
         if (!File.Exists(_cluster.RunFile(node, "joins")) || !Directory.Exists(oldData))
         {
-            // The old node is killed only after the cluster has accepted the replacement. It may still respond now, so --force is needed.
+            // The old node is killed only after the cluster has accepted the replacement. --force is needed because the old node may still be running.
             _ = await QueryAsync(["--timeout", "30s", "member", "replace", $"n{node}", "--peer", _cluster.PeerAddress(node), "--force"])
                 ?? throw new ClusterException($"n{node} was not replaced; the reason is above. Its process and its data were left alone.");
             _cluster.Find(node)?.Kill();
@@ -453,7 +453,7 @@ internal sealed class ClusterManager
             return;
         }
 
-        // If all initial members had lost their data, they would bootstrap another cluster that looks like the old one.
+        // An initial member must not restart without its data. If all of them did, they would bootstrap a new, empty cluster that looks like the old one.
         if (node <= _cluster.InitialSize && _cluster.IsBootstrapped && !File.Exists(_cluster.RunFile(node, "joins")) && !Directory.Exists(_cluster.Data(node)))
         {
             throw new ClusterException(

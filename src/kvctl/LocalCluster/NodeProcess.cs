@@ -35,7 +35,7 @@ internal sealed partial record NodeProcess(int Id, bool IsPaused)
         using Process process = Process.Start(start)!;
         if (start.RedirectStandardOutput)
         {
-            // The pipe closes when the shell redirects its output. By then the shell is already ignoring the terminal's signals.
+            // Wait until the shell ignores the terminal's signals. The shell redirects its output after that, which closes the pipe.
             process.StandardOutput.ReadToEnd();
         }
 

@@ -38,7 +38,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
     public long Copied => Volatile.Read(ref _copied);
 
     /// <summary>Copies every key.</summary>
-    /// <param name="sourceRevision">The source store's revision. The copied keys get much higher revisions.</param>
+    /// <param name="sourceRevision">The source store's revision. The target's revision is raised well above it before the keys are copied.</param>
     public async Task CopyAsync(ChangeFeed feed, long sourceRevision, bool deletesOthers, CancellationToken cancellationToken)
     {
         List<KeyValue> keys = await ListAsync(source, cancellationToken);

@@ -232,7 +232,8 @@ internal sealed record MemberRow(string? Name, Uri? Endpoint, NodeStatus? Status
     /// <summary>The member's program version. For a member that is down, this is the last version known to its peers.</summary>
     public string? Version => Status?.Version ?? Member?.Version;
 
-    /// <summary>The newest rules version that the member supports; null if it is down or loading. Older builds omit the field, which means 1.</summary>
+    /// <summary>The newest rules version that the member supports; null if it is down or loading. Older builds do not report it, and support version
+    /// 1.</summary>
     public int? MaxRulesVersion => Status is { Role: not null, Revision: > 0 } ? Status.MaxRulesVersion ?? 1 : null;
 
     /// <summary>The client address, without the scheme.</summary>

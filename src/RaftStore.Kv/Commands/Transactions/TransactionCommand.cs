@@ -37,7 +37,8 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
 
     KvResult ICommand<TransactionCommand>.Apply(AppliedEntry entry)
     {
-        // Older rules forbid large transactions and duplicate keys. Such an entry is still well-formed, so reject it instead of stopping the node.
+        // Older rules forbid large transactions and duplicate keys. An entry that breaks these rules is not malformed, so refuse it instead of stopping the
+        // node.
         if (entry.State.Rules < RulesVersion.V4 && _plan.CheckPlain() is not null)
         {
             return entry.Unchanged(KvStatus.RangeTooLarge);

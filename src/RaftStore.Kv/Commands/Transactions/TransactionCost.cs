@@ -15,7 +15,8 @@ namespace RaftStore.Kv.Commands.Transactions;
 /// <param name="state">The state that the transaction changes; null for a read-only transaction that bypasses the log.</param>
 internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimits limits, RevisionBounds readable, KvState? state = null)
 {
-    /// <summary>An entry may write this many bytes, or 1/16 of the quota if that is more. Replaced versions stay in memory until the entry ends.</summary>
+    /// <summary>An entry may write this many bytes, or 1/16 of the quota if that is more. The limit bounds memory use, because overwritten versions cannot be
+    /// freed until the entry ends.</summary>
     private const long MaxPutBytes = 32 << 20;
 
     /// <summary>The maximum overhead of a deferred read in a result, in bytes, on top of the encoded query.</summary>
@@ -79,11 +80,13 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     private long CountCompared(TransactionPlan plan) => plan.Compares.Sum(compare => compare.Range is { } range ? store.Count(range, asOf) : 0)
         + plan.Success.Concat(plan.Failure).Sum(operation => operation.Nested is { } nested ? CountCompared(nested) : 0);
 
-    /// <summary>True if a put keeps the key's value or lease, or names a single-key lease. Such a lease ends when its key changes.</summary>
+    /// <summary>True if a put depends on the key's previous version: it keeps the value or the lease, or it names a single-key lease, which ends when its key
+    /// changes.</summary>
     private bool NeedsOldVersion(in PutCommand put) => put.KeepsValue || put.Lease.Kind == LeaseBindingKind.Kept
         || (put.Lease.Kind == LeaseBindingKind.Existing && state!.Leases.Find(put.Lease.Number) is { IsSingleKey: true });
 
-    /// <summary>True if a put needs a key's old version, but an earlier operation changes that key. Puts are checked against the initial state.</summary>
+    /// <summary>True if an operation changes a key whose previous version a later put needs. Such a put cannot be checked in advance, because the checks see
+    /// only the state before the transaction.</summary>
     /// <param name="needed">The keys whose old versions are needed after this branch. The method adds the keys that this branch needs.</param>
     private bool ChangesNeededKey(TransactionBranch branch, SortedSet<byte[]> needed)
     {
@@ -214,7 +217,8 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
         _rangeKeys += query.IsSimple ? Math.Min(limit, count) : count;
         if (_measuresRanges)
         {
-            // Skip changed keys, since other keys may replace them in the result. Rules version 1 counts changed keys, and ignores KeysOnly.
+            // To get an upper bound, measure the range without the keys that the transaction has changed, and add its puts separately. Rules version 1 measures
+            // the range with those keys, and ignores KeysOnly.
             bool isV1 = state!.Rules < RulesVersion.V2;
             RangeSet? changed = !isV1 && query.Revision == 0 ? new([.. _deletes, .. seen.Select(put => KeyRange.Only(put.Key))]) : null;
             _resultBytes += seen.Sum(put => put.ResultBytes)

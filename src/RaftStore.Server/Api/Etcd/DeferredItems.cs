@@ -21,7 +21,8 @@ internal sealed class DeferredItems : List<KeyValue>
     /// <summary>The encoded length of the longest item, in bytes.</summary>
     public int LongestBytes { get; private set; }
 
-    /// <summary>Reads a short range immediately, but only measures a long range. For a long range, the reader must stay open until the request ends.</summary>
+    /// <summary>Reads the items of a short range now. For a long range, computes their size and defers reading until the response is sent. Deferred items
+    /// require the reader to stay open until the request ends.</summary>
     /// <returns>The items, and whether the query's limit excluded any items.</returns>
     public static async ValueTask<(List<KeyValue> Items, bool More)> ReadAsync(EtcdCall call, RangeCursor cursor, MemoryLimiter responses)
     {

@@ -15,7 +15,8 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
     /// <summary>The TTL of the lease that the server grants if the caller passes no lease.</summary>
     private const long LeaseTtlMs = 60_000;
 
-    /// <summary>How many times to retry leaving a queue. By the last retry the lease has expired, unless its owner still renews it.</summary>
+    /// <summary>How many times to retry leaving a queue. The retries last as long as the default lease TTL, after which the key expires unless the client
+    /// renews the lease.</summary>
     private const int MaxLeaveRetries = 120;
 
     private static readonly TimeSpan LeaveRetryDelay = TimeSpan.FromMilliseconds(500);
@@ -23,8 +24,9 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
     /// <summary>The keys of a queue.</summary>
     public static KeyRange Under(ReadOnlyMemory<byte> name) => KeyRange.Prefix((byte[])[.. name.Span, (byte)'/']);
 
-    /// <summary>Adds an idempotency key to a call. Calls with the same name and lease share a queue key, which only the first call may write. The idempotency
-    /// key ensures that the store applies either <see cref="TryLeaveAsync"/> or <see cref="PinAsync"/>, whichever comes first.</summary>
+    /// <summary>Adds an idempotency key that is derived from the queue key. Calls with the same name and lease share one queue key, so one call may try to
+    /// delete it (<see cref="TryLeaveAsync"/>) while another pins it (<see cref="PinAsync"/>). Both writes use this idempotency key, so the store applies only
+    /// the first.</summary>
     private static ServiceCall Idempotent(EtcdCall call, KeyValue own) => call.Service with
     {
         Caller = Caller.Cluster,
@@ -66,7 +68,7 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
                     return (own, entered.Header!);
                 }
 
-                // Pin the key. Otherwise the call that created the key could fail later, and delete the key while this call holds the lock.
+                // Calls with the same lease share this key. Pin it, so that another call cannot delete it on failure while this call holds the lock.
                 bool hasAnotherLeft = await PinAsync(call, own);
                 if (isOldest && await WaitForTurnAsync(call, Under(name), own))
                 {
@@ -139,14 +141,15 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
         }
     }
 
-    /// <summary>Prevents failed calls from deleting the key from now on.</summary>
+    /// <summary>Protects a shared queue key from deletion by calls that fail later.</summary>
     /// <returns>True if a failed call has already tried to delete the key.</returns>
     private async Task<bool> PinAsync(EtcdCall call, KeyValue own) =>
         (await store.WriteAsync(Idempotent(call, own), new KvTransaction([], new KvOperations(), new KvOperations()))).Problem is { } refused
         && (refused.Type == ProblemType.KeyReused ? true : throw EtcdErrors.Of(refused));
 
     /// <summary>Deletes a failed call's key, unless the key is pinned.</summary>
-    /// <param name="isCreator">False if an earlier call created the key. Such a key is kept if it is the oldest, because that call may hold the lock.</param>
+    /// <param name="isCreator">False if an earlier call created the key. In that case the key is not deleted if it is first in the queue, because the earlier
+    /// call may hold the lock.</param>
     /// <returns>False if the cluster did not respond.</returns>
     private async Task<bool> TryLeaveAsync(ServiceCall once, KeyRange queue, KeyValue own, bool isCreator)
     {
@@ -158,7 +161,7 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
         ChangeOutcome left = await store.WriteAsync(once, new KvTransaction([isSame], isCreator ? delete : unlessOldest, new KvOperations()));
         if (left.Result.Status == KvStatus.TooManyKeys)
         {
-            // Only the oldest key holds the lock, so deleting any other key is safe without the idempotency key.
+            // The store cannot record another idempotency key. Retry without one, but spare the oldest key in the queue, because its owner holds the lock.
             await store.WriteAsync(once with { Guard = null }, new KvTransaction([isSame], unlessOldest, new KvOperations()));
         }
 

@@ -163,7 +163,7 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
         }
     }
 
-    /// <summary>Sends each message as one HTTP chunk. OpenStack's client parses chunks, not lines.</summary>
+    /// <summary>Sends each message as one HTTP chunk, because OpenStack's client expects one whole message per chunk.</summary>
     private sealed class LineWriter<T>(HttpResponse response) : IServerStreamWriter<T>
     {
         /// <inheritdoc/>

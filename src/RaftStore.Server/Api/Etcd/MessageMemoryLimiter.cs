@@ -29,8 +29,8 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
     public static long BytesForChunks(int longestItemBytes) => (2L * longestItemBytes) + (4 * ResponseMemory.ChunkBytes);
 
     /// <summary>Charges a gRPC request to the budget while it arrives.</summary>
-    /// <param name="isPublic">True if the request may be unauthenticated. Such a request must be short and arrive quickly, so that unauthenticated clients use
-    /// no shared memory.</param>
+    /// <param name="isPublic">True if the request may be unauthenticated. Such a request must be short and arrive quickly, so that unauthenticated clients
+    /// cannot exhaust the memory budget.</param>
     public void LimitRequest(HttpContext context, bool isPublic = false)
     {
         if (context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } server)
@@ -74,7 +74,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
     public async ValueTask<IDisposable?> HoldForWatchAsync(object owner, long bytes, CancellationToken cancellationToken) => bytes <= FreeBytes
         ? null : await budget.Responses.AcquireAsync(owner, Math.Min(bytes, budget.Responses.MaxPermitBytes), Timeout.InfiniteTimeSpan, cancellationToken);
 
-    /// <summary>True if the call changed the store. Such a call must not fail with an error that implies that nothing changed.</summary>
+    /// <summary>True if the call changed the store. If so, any error must tell the client that the write was applied.</summary>
     private static bool HasWritten(object? response) => response is DeleteRangeResponse or PutResponse
         || (response is TxnResponse { Responses: { } parts }
             && parts.Exists(part => part.ResponsePut is not null || part.ResponseDeleteRange is not null || HasWritten(part.ResponseTxn)));

@@ -41,7 +41,8 @@ internal static class TxnRules
             ? hashes.Add(XxHash3.HashToUInt64(put.Key.Span)) : operation.RequestRange is not null);
     }
 
-    /// <param name="maxParts">The maximum length of each list. A nested transaction gets this limit minus the length of its parent's longest list.</param>
+    /// <param name="maxParts">The maximum length of each of the compare, success and failure lists. For nested transactions, the limit is reduced by the length
+    /// of the longest of these lists.</param>
     private static int CheckParts(TxnRequest request, int maxParts)
     {
         (List<Compare> compares, List<RequestOp> success, List<RequestOp> failure) = (request.Compare ?? [], request.Success ?? [], request.Failure ?? []);

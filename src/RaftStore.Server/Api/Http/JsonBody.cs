@@ -98,7 +98,7 @@ internal static class JsonBody
             Converters = { new UndecodedBytesConverter(), new UtcTimeConverter() },
             TypeInfoResolver = ApiJson.Default.WithAddedModifier(static type =>
             {
-                // This field is always written for a learner, even if it is null, and never for a voter.
+                // Write "replaces" only for learners, and include it even if it is null.
                 if (type.Type == typeof(ClusterMember))
                 {
                     type.Properties.Single(field => field.Name == "replaces").ShouldSerialize = static (member, _) => ((ClusterMember)member).Role == "learner";

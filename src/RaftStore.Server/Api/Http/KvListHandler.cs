@@ -56,7 +56,7 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
         bool isStream = MediaTypes.Accepts(headers.Accept, MediaTypes.Ndjson);
         RangeCursor items = read.Reader!.Read(new RangeQuery(range)
         {
-            // In this API, revision 0 is the empty store, which equals revision 1. A RangeQuery would treat 0 as the latest revision.
+            // Revision 0 means the empty store in this API, but the latest revision in a RangeQuery. Use revision 1, at which the store is also empty.
             Revision = Math.Max(revision, 1),
             Limit = request.Limit > 0 || isStream ? request.Limit : KvRequest.MaxLimit,
             IsDescending = request.Reverse,

@@ -14,7 +14,7 @@ internal sealed class MemberProxy(NodeService node, Authorizer permissions, Body
 {
     private const string Prefix = "/ui/proxy/";
 
-    /// <summary>The metrics, which are the longest response, take about a tenth of this.</summary>
+    /// <summary>The size limit for a member's response: about ten times the longest expected response, the metrics.</summary>
     private const int MaxResponseBytes = 1 << 20;
 
     /// <summary>Limits the sockets and buffers that dashboards can use, per member.</summary>
@@ -49,7 +49,7 @@ internal sealed class MemberProxy(NodeService node, Authorizer permissions, Body
             return Unreachable($"{member.Name} has not published a usable client URL. Check its --advertise.");
         }
 
-        // The member would refuse this request too, but its error could not name the cause.
+        // A client certificate cannot be forwarded. Explain that here, because the member would only see a request without credentials.
         string? credentials = context.Request.Headers.Authorization is [{ Length: > 0 } given] ? given : null;
         if (credentials is null && settings.Tls is not null && (permissions.Rules is not { IsEnabled: false } || permissions.CheckCaughtUp() is not null))
         {
@@ -113,7 +113,8 @@ internal sealed class MemberProxy(NodeService node, Authorizer permissions, Body
         }
     }
 
-    /// <summary>Trusts the CAs of <c>--peer-tls-ca</c>, as <c>--join</c> does, or else those of the system. Renewed files get a new client.</summary>
+    /// <summary>Returns the HTTP client, which is recreated when the peer certificates change. Like <c>--join</c>, it trusts the CAs of <c>--peer-tls-ca</c> if
+    /// that flag is set, and the system's CAs otherwise.</summary>
     private HttpClient CurrentClient()
     {
         TlsCredentials? certificates = node.PeerCertificates?.Current;

@@ -22,7 +22,8 @@ internal sealed class LockEndpoints(LockService locks, BodyReader bodies, Common
             : GetAsync(context, request, name);
     }
 
-    /// <summary>Derives the owner from the idempotency key and the account. A retry then gets the same claim, but other accounts do not.</summary>
+    /// <summary>Derives the owner from the idempotency key and the account. A retry therefore has the same owner, while another account that uses the same key
+    /// does not.</summary>
     private static string DefaultOwner(in ServiceCall call) => call.Guard?.OnceKey switch
     {
         null => "",
