@@ -15,7 +15,7 @@ public sealed class RevisionClock
     private const int MaxPeriods = 64;
 
     private readonly Lock _gate = new();
-    private TermOffset[] _periods = [];
+    private TermClockOffset[] _periods = [];
     private (long Revision, long ClusterTimeMs) _last = (0, -1);
 
     /// <summary>Records the node's state, if an entry was applied since the last call. Frequent calls make the times more exact.</summary>
@@ -33,7 +33,7 @@ public sealed class RevisionClock
             long offsetMs = nowMs - clusterTimeMs;
             if (_periods is not [.., var current] || current.Term != term || offsetMs > current.OffsetMs + MaxDelayMs)
             {
-                _periods = [.. _periods.TakeLast(MaxPeriods - 1), new TermOffset(_last.Revision + 1, term, offsetMs)];
+                _periods = [.. _periods.TakeLast(MaxPeriods - 1), new TermClockOffset(_last.Revision + 1, term, offsetMs)];
             }
             else if (offsetMs < current.OffsetMs)
             {
@@ -47,7 +47,7 @@ public sealed class RevisionClock
     /// <summary>When a change was made, in milliseconds since 1970. Needs at least one sample.</summary>
     public long TimeOf(long revision, long clusterTimeMs)
     {
-        TermOffset[] periods = Volatile.Read(ref _periods);
+        TermClockOffset[] periods = Volatile.Read(ref _periods);
         int index = periods.Length - 1;
         while (index > 0 && periods[index].FirstRevision > revision)
         {
@@ -57,5 +57,5 @@ public sealed class RevisionClock
         return clusterTimeMs + periods[index].OffsetMs;
     }
 
-    private readonly record struct TermOffset(long FirstRevision, long Term, long OffsetMs);
+    private readonly record struct TermClockOffset(long FirstRevision, long Term, long OffsetMs);
 }

@@ -45,7 +45,7 @@ internal sealed class HttpTransport : IDisposable
     public async Task<AttemptResult> SendAsync(Uri endpoint, ApiRequest call, CancellationToken cancellationToken)
     {
         using HttpRequestMessage request = Request(endpoint, call);
-        TrackedContent? content = call.IsWrite || !call.Body.IsEmpty ? new TrackedContent(call.Body) : null;
+        SendTrackingContent? content = call.IsWrite || !call.Body.IsEmpty ? new SendTrackingContent(call.Body) : null;
         request.Content = content;
         if (content is not null && call.ContentType is { } contentType)
         {
@@ -140,7 +140,7 @@ internal sealed class HttpTransport : IDisposable
 /// <remarks>This class relies on two behaviors of <see cref="SocketsHttpHandler"/>, both covered by tests. First, the handler buffers the request headers until
 /// the content is serialized, so nothing is sent while <see cref="Began"/> is false. Second, if a pooled connection is dead, the handler resends only requests
 /// without content. A DELETE is given empty content so that the handler never resends it.</remarks>
-internal sealed class TrackedContent(ReadOnlyMemory<byte> body) : HttpContent
+internal sealed class SendTrackingContent(ReadOnlyMemory<byte> body) : HttpContent
 {
     private volatile bool _began;
 

@@ -13,7 +13,7 @@ public sealed class NodeClock
     public const double MaxFactor = 10;
 
     private readonly Lock _gate = new();
-    private SpeedInterval _segment = new(0, 0, 1);
+    private ClockSpeedPeriod _segment = new(0, 0, 1);
 
     /// <summary>The machine's monotonic milliseconds.</summary>
     public static long SystemMs => Stopwatch.GetTimestamp() / (Stopwatch.Frequency / 1000);
@@ -36,13 +36,13 @@ public sealed class NodeClock
             lock (_gate)
             {
                 long systemMs = SystemMs;
-                Volatile.Write(ref _segment, new SpeedInterval(systemMs, _segment.At(systemMs), value));
+                Volatile.Write(ref _segment, new ClockSpeedPeriod(systemMs, _segment.At(systemMs), value));
             }
         }
     }
 
     /// <summary>A period during which the speed stays the same.</summary>
-    private sealed record SpeedInterval(long FromSystemMs, long FromMs, double Factor)
+    private sealed record ClockSpeedPeriod(long FromSystemMs, long FromMs, double Factor)
     {
         public long At(long systemMs) => FromMs + (long)((systemMs - FromSystemMs) * Factor);
     }

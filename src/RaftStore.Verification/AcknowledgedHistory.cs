@@ -79,7 +79,7 @@ public sealed class AcknowledgedHistory
             ILookup<string, RecordedWrite> writes = _writes.ToLookup(write => write.Key, StringComparer.Ordinal);
             foreach (IGrouping<string, RecordedRead> reads in _reads.GroupBy(read => read.Key, StringComparer.Ordinal))
             {
-                KeyWrites key = new([.. writes[reads.Key]]);
+                KeyWriteHistory key = new([.. writes[reads.Key]]);
                 foreach (RecordedRead read in reads)
                 {
                     if (key.Explain(read) is { } problem)
@@ -126,13 +126,13 @@ public sealed class AcknowledgedHistory
     private sealed record RecordedRead(string Key, string? Value, long ModRevision, long StoreRevision, long Begun);
 
     /// <summary>The writes of one key: acknowledged writes by revision, and writes with an unknown outcome.</summary>
-    private sealed class KeyWrites
+    private sealed class KeyWriteHistory
     {
         private readonly List<RecordedWrite> _acknowledged;
         private readonly HashSet<string> _unknownValues = new(StringComparer.Ordinal);
         private readonly bool _hasUnknownDelete;
 
-        public KeyWrites(List<RecordedWrite> writes)
+        public KeyWriteHistory(List<RecordedWrite> writes)
         {
             _acknowledged = [.. writes.Where(write => write.Revision >= 0).OrderBy(write => write.Revision)];
             foreach (RecordedWrite write in writes.Where(write => write.Revision < 0))

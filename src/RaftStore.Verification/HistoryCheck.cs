@@ -38,7 +38,7 @@ internal sealed class HistoryCheck
 
     public CheckResult Run()
     {
-        foreach (Contradiction contradiction in _revisions.Check(_history).Take(_options.MaxViolations))
+        foreach (HistoryContradiction contradiction in _revisions.Check(_history).Take(_options.MaxViolations))
         {
             Report(contradiction.Piece[^1].Key, contradiction);
         }
@@ -52,7 +52,7 @@ internal sealed class HistoryCheck
             }
         }
 
-        foreach ((string key, Contradiction contradiction) in _ranges.AddObservations().Take(_options.MaxViolations))
+        foreach ((string key, HistoryContradiction contradiction) in _ranges.AddObservations().Take(_options.MaxViolations))
         {
             Report(key, contradiction);
         }
@@ -107,7 +107,7 @@ internal sealed class HistoryCheck
 
         if (contradiction is not null)
         {
-            facts.Contradict(new Contradiction(contradiction, operation));
+            facts.Contradict(new HistoryContradiction(contradiction, operation));
         }
     }
 
@@ -122,7 +122,7 @@ internal sealed class HistoryCheck
                 if (!made.TryAdd(write.Revision, (source, facts.WitnessOf(write))) && !ReferenceEquals(made[write.Revision].Source, source))
                 {
                     facts.Contradict(
-                        new Contradiction($"two writes made revision {write.Revision}", made[write.Revision].Source, made[write.Revision].Witness,
+                        new HistoryContradiction($"two writes made revision {write.Revision}", made[write.Revision].Source, made[write.Revision].Witness,
                         source, facts.WitnessOf(write)));
                 }
             }
@@ -183,7 +183,7 @@ internal sealed class HistoryCheck
 
     private bool IsOver() => _options.Time != Timeout.InfiniteTimeSpan && _clock.Elapsed > _options.Time;
 
-    private void Report(string key, Contradiction contradiction)
+    private void Report(string key, HistoryContradiction contradiction)
     {
         if (IsFull)
         {

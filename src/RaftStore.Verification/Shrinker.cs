@@ -73,7 +73,7 @@ internal sealed class Shrinker(string key, CheckOptions options)
     {
         // Plain reads and writes are easier to understand, so the other operations are removed first.
         foreach (Func<KeyEvent, bool> isObscure in new Func<KeyEvent,
-            bool>[] { entry => entry.Source.IsRange, entry => entry.IsPast, entry => entry.Source.IsWrite && entry.Effect == KeyEffect.None })
+            bool>[] { entry => entry.Source.IsRange, entry => entry.IsPast, entry => entry.Source.IsWrite && entry.Effect == KeyWriteEffect.None })
         {
             KeyEvent[] rest = [.. kept.Where(entry => !isObscure(entry))];
             kept = rest.Length > 0 && rest.Length < kept.Length && !IsTimeUp && IsBad(rest, Others(all, rest)) ? rest : kept;
@@ -155,10 +155,11 @@ internal sealed class Shrinker(string key, CheckOptions options)
             .SelectMany(entry => entry.Floor.By is { } told ? [told, entry.Source] : new[] { entry.Source })
             .Distinct<Operation>(ReferenceEqualityComparer.Instance).OrderBy(operation => operation.InvokedAt)];
         string title = $"No order explains {(piece.Length == 1 ? "this operation" : $"these {piece.Length} operations")} on '{OperationFormatter.Short(key)}'";
-        List<string> sentences = [.. piece.Take(DeadEnd.MaxOrder).Select(operation => OperationFormatter.Describe(operation, options.UnitsPerSecond, key))];
-        if (piece.Length > DeadEnd.MaxOrder)
+        List<string> sentences =
+            [.. piece.Take(SearchDeadEnd.MaxOrder).Select(operation => OperationFormatter.Describe(operation, options.UnitsPerSecond, key))];
+        if (piece.Length > SearchDeadEnd.MaxOrder)
         {
-            sentences.Add($"And {piece.Length - DeadEnd.MaxOrder} more.");
+            sentences.Add($"And {piece.Length - SearchDeadEnd.MaxOrder} more.");
         }
 
         sentences.Add(title + ".");
@@ -175,7 +176,7 @@ internal sealed class Shrinker(string key, CheckOptions options)
         return new Violation(key, title, piece, sentences, isShortest);
     }
 
-    private string WhyNot(DeadEnd end, LinearizationSearch search)
+    private string WhyNot(SearchDeadEnd end, LinearizationSearch search)
     {
         string state = end.State.Value switch
         {

@@ -38,7 +38,7 @@ internal static class OtlpTracing
     /// <summary>Finds the collector. The order of precedence is the flag, the trace-specific variables, and then the general OTLP variables.</summary>
     /// <returns>Null if tracing is off.</returns>
     /// <exception cref="SettingsException">The endpoint or the protocol is invalid.</exception>
-    internal static Collector? FindCollector(ServerSettings settings, Func<string, string?> environment)
+    internal static CollectorEndpoint? FindCollector(ServerSettings settings, Func<string, string?> environment)
     {
         (string Source, string Text)? given = settings.OtlpEndpoint is { } flag ? (settings.Flags.SourceOf("otlp-endpoint"), flag)
             : environment("OTEL_TRACES_EXPORTER") == "none" || environment("OTEL_SDK_DISABLED") == "true" ? null : Variable("ENDPOINT", environment);
@@ -61,7 +61,7 @@ internal static class OtlpTracing
 
         // As OTLP specifies, only the trace-specific variable holds a complete URL.
         bool isComplete = protocol == Grpc || source == "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT";
-        return new Collector(isComplete ? url : new UriBuilder(url) { Path = url.AbsolutePath.TrimEnd('/') + "/v1/traces" }.Uri, protocol);
+        return new CollectorEndpoint(isComplete ? url : new UriBuilder(url) { Path = url.AbsolutePath.TrimEnd('/') + "/v1/traces" }.Uri, protocol);
     }
 
     private static (string Source, string Text)? Variable(string suffix, Func<string, string?> environment)
@@ -78,7 +78,7 @@ internal static class OtlpTracing
     }
 
     [System.Diagnostics.CodeAnalysis.SuppressMessage("Reliability", "CA1859", Justification = "The caller must not load the SDK's types.")]
-    private static IDisposable StartSdk(string node, Collector collector, Func<string, string?> environment, ILogger log)
+    private static IDisposable StartSdk(string node, CollectorEndpoint collector, Func<string, string?> environment, ILogger log)
     {
         // The options and the builder read the other OTEL_ variables themselves.
         OtlpExporterOptions options = new()
@@ -101,14 +101,14 @@ internal static class OtlpTracing
 
     /// <summary>Where to send spans.</summary>
     /// <param name="Protocol"><c>grpc</c> or <c>http/protobuf</c>.</param>
-    internal sealed record Collector(Uri Url, string Protocol)
+    internal sealed record CollectorEndpoint(Uri Url, string Protocol)
     {
         /// <summary>The part of the URL that cannot hold a secret.</summary>
         public string Origin => $"{Url.Scheme}://{Url.Authority}";
     }
 
     /// <summary>Logs failed exports once a minute. The SDK reports failures only to an event source, and the native build has no event sources.</summary>
-    private sealed class LoggingExporter(OtlpExporterOptions options, Collector collector, ILogger log) : OtlpTraceExporter(options)
+    private sealed class LoggingExporter(OtlpExporterOptions options, CollectorEndpoint collector, ILogger log) : OtlpTraceExporter(options)
     {
         private readonly LogThrottle _throttle = new(intervalMs: 60_000);
 

@@ -24,7 +24,7 @@ internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 300
     private const int MaxStalledSweeps = 6;
 
     private readonly Lock _gate = new();
-    private readonly Dictionary<object, OwnerUsage> _holders = [];
+    private readonly Dictionary<object, OwnerMemoryUsage> _holders = [];
     private readonly LinkedList<(object Owner, long Bytes, TaskCompletionSource<Permit?> Granted)> _waiting = [];
     private long _usedBytes;
     private long _largeBytes;
@@ -47,7 +47,7 @@ internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 300
     {
         lock (_gate)
         {
-            OwnerUsage? holder = _holders.GetValueOrDefault(owner);
+            OwnerMemoryUsage? holder = _holders.GetValueOrDefault(owner);
             bool isLarge = bytes > capacityBytes / 4;
             long ownLargeBytes = _largeOwner == owner ? _largeBytes : 0;
             if (isLarge ? _largeBytes > ownLargeBytes || _largeBytes + bytes > MaxPermitBytes
@@ -56,7 +56,7 @@ internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 300
                 return null;
             }
 
-            holder ??= _holders[owner] = new OwnerUsage { SentBytes = (owner as IEvictable)?.SentBytes ?? 0 };
+            holder ??= _holders[owner] = new OwnerMemoryUsage { SentBytes = (owner as IEvictable)?.SentBytes ?? 0 };
             holder.Bytes += bytes;
             _usedBytes += bytes;
             (_largeOwner, _largeBytes) = isLarge ? (owner, _largeBytes + bytes) : (_largeOwner, _largeBytes);
@@ -105,7 +105,7 @@ internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 300
             }
 
             _nextSweepMs = nowMs + (SweepIntervalMs * 9 / 10);
-            foreach ((object owner, OwnerUsage holder) in _holders.Where(held => held.Key is IEvictable))
+            foreach ((object owner, OwnerMemoryUsage holder) in _holders.Where(held => held.Key is IEvictable))
             {
                 var client = (IEvictable)owner;
                 if (client.SentBytes - holder.SentBytes >= MinProgressBytes)
@@ -166,7 +166,7 @@ internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 300
     }
 
     /// <summary>The bytes that one owner holds, and the owner's last recorded progress.</summary>
-    private sealed class OwnerUsage
+    private sealed class OwnerMemoryUsage
     {
         public long Bytes { get; set; }
 

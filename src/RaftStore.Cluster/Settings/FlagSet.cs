@@ -11,7 +11,7 @@ public sealed class SettingsException(string message) : Exception(message);
 /// <param name="Name">The flag without its dashes, which is also its key in <c>appsettings.json</c>.</param>
 /// <param name="Placeholder">Stands for the value in the help; empty for a switch.</param>
 /// <param name="Range">The allowed values; empty if <paramref name="Description"/> already explains them.</param>
-internal sealed record Flag(string Name, string Placeholder, string Description, string Default, string Range = "")
+internal sealed record FlagDefinition(string Name, string Placeholder, string Description, string Default, string Range = "")
 {
     /// <summary>True if the flag takes no value.</summary>
     public bool IsSwitch => Placeholder.Length == 0;
@@ -36,10 +36,10 @@ internal sealed class FlagSet
     }.ToImmutableDictionary();
 
     private readonly Dictionary<string, (string Text, string Source)> _values = [];
-    private readonly List<Flag> _declared = [];
+    private readonly List<FlagDefinition> _declared = [];
 
     /// <summary>Every flag, in the order of <see cref="ServerSettings"/>.</summary>
-    public static IReadOnlyList<Flag> All { get; } = new ServerSettings().Flags._declared;
+    public static IReadOnlyList<FlagDefinition> All { get; } = new ServerSettings().Flags._declared;
 
     /// <summary>Every name that <see cref="TrySet"/> accepts.</summary>
     public static IEnumerable<string> Names => All.Select(flag => flag.Name).Concat(Renamed.Keys);
@@ -74,7 +74,7 @@ internal sealed class FlagSet
     /// <summary>Declares a text flag and returns its value; null if the flag was not given.</summary>
     /// <param name="shownDefault">Describes the default in the help.</param>
     public string? Text(string name, string placeholder, string description, string shownDefault = "none") =>
-        Declare(new Flag(name, placeholder, description, shownDefault));
+        Declare(new FlagDefinition(name, placeholder, description, shownDefault));
 
     /// <summary>A comma-separated list without empty entries; empty if the flag was not given.</summary>
     public ImmutableArray<string> List(string name, string placeholder, string description, string shownDefault = "none")
@@ -172,11 +172,11 @@ internal sealed class FlagSet
     /// <summary>Declares a numeric flag. A default of 0 is shown as "none".</summary>
     private string? Declare(
         string name, string placeholder, string description, (long Default, long Min, long Max) values, Func<long, string> format, string? shownDefault) =>
-        Declare(new Flag(
+        Declare(new FlagDefinition(
             name, placeholder, description, shownDefault ?? (values.Default == 0 ? "none" : format(values.Default)),
             $"{format(values.Min)} to {format(values.Max)}"));
 
-    private string? Declare(Flag flag)
+    private string? Declare(FlagDefinition flag)
     {
         _declared.Add(flag);
         if (!_values.TryGetValue(flag.Name, out (string Text, string Source) value))

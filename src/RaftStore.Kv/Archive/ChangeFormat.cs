@@ -49,7 +49,7 @@ internal static class ChangeFormat
     internal static ReadOnlySpan<byte> Magic => "RSKVCHGS"u8;
 
     /// <summary>The tables that are archived with the changes. The other tables change all the time, and a restore does not need them.</summary>
-    internal static TableView[] TablesOf(KvView view) => [view.Table<SettingsView>(), view.Table<AuthView>(), view.Table<RulesView>()];
+    internal static TableView[] TablesOf(KvView view) => [view.Table<SettingsView>(), view.Table<AuthView>(), view.Table<RulesVersionView>()];
 
     /// <summary>Two u32 fields as one i64 field.</summary>
     internal static long Pack(uint first, int second) => ((long)second << 32) | first;

@@ -81,7 +81,7 @@ public sealed class ChangeReplay
                 EndRevision(publishes: _state.AppliedIndex % ReclaimInterval == 0);
 
                 // A list written after the target time is used too if it has a newer rules version, because its changes may depend on that version.
-                if (isInTime || changes.Tables.Get<RulesTable>().Version > _state.Rules)
+                if (isInTime || changes.Tables.Get<RulesVersionTable>().Version > _state.Rules)
                 {
                     UseTables(changes);
                 }
@@ -135,7 +135,7 @@ public sealed class ChangeReplay
         {
             AppliedIndex = changes.Header.AppliedIndex;
             _state.Limits = changes.Tables.Get<SettingsTable>().Limits;
-            _state.Rules = changes.Tables.Get<RulesTable>().Version;
+            _state.Rules = changes.Tables.Get<RulesVersionTable>().Version;
             _state.Auth.CopyFrom(changes.Tables.Get<AuthTable>());
         }
     }

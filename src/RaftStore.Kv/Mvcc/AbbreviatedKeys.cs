@@ -9,7 +9,7 @@ internal struct AbbreviatedKeys()
 {
     private byte[] _prefix = [];
     private int _count;
-    private HeadArray _heads;
+    private AbbreviatedKeyArray _heads;
 
     /// <summary>True if the common prefix could be extended, because all keys also share the two bytes that follow it.</summary>
     internal readonly bool IsPrefixTooShort => (_heads[0] ^ _heads[_count - 1]) <= ushort.MaxValue;
@@ -80,7 +80,7 @@ internal struct AbbreviatedKeys()
     }
 
     [InlineArray(IndexNode.Capacity)]
-    private struct HeadArray
+    private struct AbbreviatedKeyArray
     {
         private uint _first;
     }

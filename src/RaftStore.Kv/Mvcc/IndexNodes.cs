@@ -76,7 +76,7 @@ internal sealed class LeafNode : IndexNode
     /// <summary>The memory of a leaf in bytes, including its separator and its entry in the parent.</summary>
     internal const int Bytes = (Capacity * (sizeof(long) + sizeof(uint))) + 224;
 
-    private SlotArray _slots;
+    private IndexSlotArray _slots;
     private int _count;
 
     internal override int Count => _count;
@@ -117,7 +117,7 @@ internal sealed class LeafNode : IndexNode
     }
 
     [InlineArray(Capacity)]
-    private struct SlotArray
+    private struct IndexSlotArray
     {
         private IndexSlot _first;
     }

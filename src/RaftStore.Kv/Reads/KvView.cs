@@ -73,7 +73,7 @@ public sealed class KvView
     public KvLimits Limits => Table<SettingsView>().Limits;
 
     /// <summary>The rules by which the next entry is applied.</summary>
-    public RulesVersion Rules => Table<RulesView>().Version;
+    public RulesVersion Rules => Table<RulesVersionView>().Version;
 
     /// <summary>The state hash at <see cref="AppliedIndex"/>; see <see cref="StateHash"/>.</summary>
     public string Hash => Summary.HashText();

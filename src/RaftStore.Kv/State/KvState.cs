@@ -58,14 +58,14 @@ internal sealed class KvState
     private long? _freeBytesAtRefusal;
 
     private readonly SettingsTable _settings;
-    private readonly RulesTable _rules;
+    private readonly RulesVersionTable _rules;
 
     internal KvState(KvLimits limits, TableSet? tables = null, VersionStore? versions = null)
     {
         Versions = versions ?? new VersionStore();
         Tables = tables ?? new TableSet();
         _settings = Tables.Get<SettingsTable>();
-        _rules = Tables.Get<RulesTable>();
+        _rules = Tables.Get<RulesVersionTable>();
         Leases = Tables.Get<LeaseTable>();
         Locks = Tables.Get<LockTable>();
         Results = Tables.Get<IdempotencyTable>();

@@ -20,7 +20,7 @@ internal sealed class TableSet
             new IdempotencyTable(leases),
             new AuthTable(),
             new LoginTable(),
-            new RulesTable(),
+            new RulesVersionTable(),
             new CompactionTable(),
             .. others,
         ];

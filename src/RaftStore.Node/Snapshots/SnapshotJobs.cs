@@ -4,7 +4,7 @@ namespace RaftStore.Node.Snapshots;
 /// <param name="Reader">The state, captured in constant time. The saver disposes of the reader.</param>
 /// <param name="Metadata">Describes the state; the length is not known yet.</param>
 /// <param name="Space">The disk space that the snapshot takes and frees.</param>
-internal sealed record SaveSnapshotJob(KvReader Reader, SnapshotMetadata Metadata, SnapshotSpace Space);
+internal sealed record SaveSnapshotJob(KvReader Reader, SnapshotMetadata Metadata, SnapshotSpaceEstimator Space);
 
 /// <summary>Send the newest snapshot to a follower.</summary>
 /// <param name="Term">The term in which this node leads.</param>

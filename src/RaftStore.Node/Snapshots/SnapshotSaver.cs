@@ -29,7 +29,7 @@ internal sealed class SnapshotSaver(SnapshotStore store, SnapshotRateLimiter rat
     }
 
     /// <summary>Limits how fast one snapshot is written.</summary>
-    private sealed class WriteThrottle(SnapshotRateLimiter rate, Func<long, long>? waitUntil, SnapshotSpace space, long nowMs)
+    private sealed class WriteThrottle(SnapshotRateLimiter rate, Func<long, long>? waitUntil, SnapshotSpaceEstimator space, long nowMs)
     {
         /// <summary>The shortest wait. Shorter waits are combined, because on a busy machine each wait also costs a scheduling delay.</summary>
         private const long MinWaitMs = 20;

@@ -250,7 +250,7 @@ internal sealed class SnapshotScheduler : LoopComponent
     }
 
     /// <summary>The disk space for a snapshot of this size.</summary>
-    private SnapshotSpace SpaceFor(long stateBytes) => new(stateBytes, _latestBytes + _log.PurgeableBytes);
+    private SnapshotSpaceEstimator SpaceFor(long stateBytes) => new(stateBytes, _latestBytes + _log.PurgeableBytes);
 
     // _saving may already refer to a newer snapshot that was started for a follower; keep it in that case.
     private void Ended(SnapshotMetadata metadata)

@@ -47,7 +47,7 @@ internal sealed class WriteWaiter(WaiterPool<WriteWaiter> pool) : PooledCompleti
     /// <summary>When the write was forwarded, in milliseconds on the event loop's clock.</summary>
     public long ForwardedMs { get; set; }
 
-    /// <summary>The next write in the same hash chain of <see cref="Writes.WriteTable"/>.</summary>
+    /// <summary>The next write in the same hash chain of <see cref="Writes.PendingWriteTable"/>.</summary>
     public WriteWaiter? TableNext { get; set; }
 
     /// <summary>The outcome to deliver once the write is visible to readers.</summary>

@@ -25,7 +25,7 @@ internal sealed class ForwardDeduplicator
     public const int MaxSenders = 128;
 
     private readonly List<long> _terms = [];
-    private readonly List<SenderWindow> _senders = [];
+    private readonly List<SeenRequestIdWindow> _senders = [];
 
     public int SenderCount => _senders.Count;
 
@@ -56,7 +56,7 @@ internal sealed class ForwardDeduplicator
         return isNew ? DeduplicationResult.New : DeduplicationResult.MaybeDuplicate;
     }
 
-    private SenderWindow SenderOf(long term, NodeId from, ulong run)
+    private SeenRequestIdWindow SenderOf(long term, NodeId from, ulong run)
     {
         for (int i = _senders.Count - 1; i >= 0; i--)
         {
@@ -71,13 +71,13 @@ internal sealed class ForwardDeduplicator
             _senders.RemoveAt(0);
         }
 
-        SenderWindow sender = new(term, from, run);
+        SeenRequestIdWindow sender = new(term, from, run);
         _senders.Add(sender);
         return sender;
     }
 
     /// <summary>The ids that a member has used since it started, with one bit for each recent id.</summary>
-    private sealed class SenderWindow(long term, NodeId from, ulong run)
+    private sealed class SeenRequestIdWindow(long term, NodeId from, ulong run)
     {
         private readonly ulong[] _seen = new ulong[WindowIds / 64];
         private long _newest = -1;

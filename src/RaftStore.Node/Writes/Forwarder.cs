@@ -19,7 +19,7 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
     /// <summary>A response is overdue after this many heartbeat intervals. Most responses arrive within one interval.</summary>
     private const int OverdueHeartbeats = 2;
 
-    private readonly WriteTable _pending = new();
+    private readonly PendingWriteTable _pending = new();
     private readonly WaiterList<WriteWaiter> _committed = new();
     private readonly List<ForwardedCommand> _frame = [];
     private readonly List<(int Position, ActivityContext Parent)> _traces = [];

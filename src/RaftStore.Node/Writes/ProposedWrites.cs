@@ -9,7 +9,7 @@ namespace RaftStore.Node.Writes;
 internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> retry, WriteFinisher finish)
 {
     // The writes whose entries are not applied yet, by log index.
-    private readonly WriteTable _inLog = new();
+    private readonly PendingWriteTable _inLog = new();
 
     // The writes that are applied but not visible to readers yet.
     private readonly List<WriteWaiter> _applied = [];

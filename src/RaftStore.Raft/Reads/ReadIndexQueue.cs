@@ -3,15 +3,15 @@ namespace RaftStore.Raft.Reads;
 /// <summary>A read whose leadership check has succeeded.</summary>
 /// <param name="From">The node that asked: a follower, or the leader itself.</param>
 /// <param name="Index">The commit index when the read's round began.</param>
-internal readonly record struct CheckedRead(NodeId From, ReadId Id, long Index);
+internal readonly record struct LeaderConfirmedRead(NodeId From, ReadId Id, long Index);
 
 /// <summary>The reads that are waiting for this leader to confirm its leadership (thesis §6.4). A read joins the first round that starts after the read
 /// arrived. A read never joins a running round: that round's responses may predate the election of a newer leader. A read is confirmed once a majority responds
 /// to its round or to a later round.</summary>
 internal sealed class ReadIndexQueue(int maxReads)
 {
-    private readonly List<CheckedRead> _waiting = [];
-    private readonly Queue<(long Round, CheckedRead Read)> _inRound = new();
+    private readonly List<LeaderConfirmedRead> _waiting = [];
+    private readonly Queue<(long Round, LeaderConfirmedRead Read)> _inRound = new();
 
     /// <summary>The newest round; 0 before the first.</summary>
     public long Round { get; private set; }
@@ -31,12 +31,12 @@ internal sealed class ReadIndexQueue(int maxReads)
             return false;
         }
 
-        _waiting.Add(new CheckedRead(from, id, -1));
+        _waiting.Add(new LeaderConfirmedRead(from, id, -1));
         return true;
     }
 
     /// <summary>Removes the first read that matches the predicate and has not joined a round yet.</summary>
-    public bool TryTakeWaiting(Predicate<CheckedRead> match, out CheckedRead read)
+    public bool TryTakeWaiting(Predicate<LeaderConfirmedRead> match, out LeaderConfirmedRead read)
     {
         int position = _waiting.FindIndex(match);
         read = position < 0 ? default : _waiting[position];
@@ -58,7 +58,7 @@ internal sealed class ReadIndexQueue(int maxReads)
             return;
         }
 
-        foreach (CheckedRead read in _waiting)
+        foreach (LeaderConfirmedRead read in _waiting)
         {
             _inRound.Enqueue((Round, read with { Index = index }));
         }
@@ -67,9 +67,9 @@ internal sealed class ReadIndexQueue(int maxReads)
     }
 
     /// <summary>Removes one confirmed read. A majority must have responded to <paramref name="round"/>.</summary>
-    public bool TryTakeConfirmed(long round, out CheckedRead read)
+    public bool TryTakeConfirmed(long round, out LeaderConfirmedRead read)
     {
-        if (_inRound.TryPeek(out (long Round, CheckedRead Read) first) && first.Round <= round)
+        if (_inRound.TryPeek(out (long Round, LeaderConfirmedRead Read) first) && first.Round <= round)
         {
             read = _inRound.Dequeue().Read;
             return true;
@@ -80,7 +80,7 @@ internal sealed class ReadIndexQueue(int maxReads)
     }
 
     /// <summary>Removes one read, confirmed or not, because this node no longer leads.</summary>
-    public bool TryTakeAny(out CheckedRead read)
+    public bool TryTakeAny(out LeaderConfirmedRead read)
     {
         if (TryTakeConfirmed(Round, out read))
         {

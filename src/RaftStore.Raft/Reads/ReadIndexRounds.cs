@@ -15,7 +15,7 @@ internal sealed class ReadIndexRounds
     private readonly Replicator _replicator;
     private readonly ReadIndexQueue _reads;
     private readonly long[] _roundStartMs = new long[RememberedRounds];
-    private readonly Predicate<CheckedRead> _isConfirmedByRequest;
+    private readonly Predicate<LeaderConfirmedRead> _isConfirmedByRequest;
     private readonly Func<Progress, long> _isRequester;
     private NodeId _requester;
 
@@ -43,7 +43,7 @@ internal sealed class ReadIndexRounds
     /// from this leader. So this leader has every write that was acknowledged before the read.</remarks>
     public void ConfirmFollowerReads(bool hasCommittedInTerm)
     {
-        while (hasCommittedInTerm && _reads.TryTakeWaiting(_isConfirmedByRequest, out CheckedRead read))
+        while (hasCommittedInTerm && _reads.TryTakeWaiting(_isConfirmedByRequest, out LeaderConfirmedRead read))
         {
             _state.Output.Send(new ReadIndexResponse(_state.Id, read.From, _state.Term, read.Id, _state.CommitIndex));
         }
@@ -114,7 +114,7 @@ internal sealed class ReadIndexRounds
     public void ReleaseConfirmed()
     {
         long confirmed = ConfirmedRound();
-        while (_reads.TryTakeConfirmed(confirmed, out CheckedRead read))
+        while (_reads.TryTakeConfirmed(confirmed, out LeaderConfirmedRead read))
         {
             if (read.From == _state.Id)
             {
@@ -129,7 +129,7 @@ internal sealed class ReadIndexRounds
     /// <summary>Fails every read, because this node no longer leads.</summary>
     public void FailAll()
     {
-        while (_reads.TryTakeAny(out CheckedRead read))
+        while (_reads.TryTakeAny(out LeaderConfirmedRead read))
         {
             if (read.From == _state.Id)
             {

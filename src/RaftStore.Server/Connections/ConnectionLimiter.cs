@@ -86,11 +86,11 @@ internal sealed class ConnectionLimiter(int limit, string source, ILogger log)
     }
 
     /// <summary>Marks a request's connection as busy until this struct is disposed of.</summary>
-    internal readonly struct BusyScope : IDisposable
+    internal readonly struct BusyConnectionScope : IDisposable
     {
         private readonly ConnectionSlot? _slot;
 
-        public BusyScope(HttpContext context) => (_slot = context.Features.Get<ConnectionSlot>())?.CountRequests(1);
+        public BusyConnectionScope(HttpContext context) => (_slot = context.Features.Get<ConnectionSlot>())?.CountRequests(1);
 
         public void Dispose() => _slot?.CountRequests(-1);
     }

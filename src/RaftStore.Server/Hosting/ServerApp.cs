@@ -39,8 +39,8 @@ internal static class ServerApp
     /// <summary>If a body or a response is transferred more slowly than this, the server aborts it after a grace period.</summary>
     private static readonly MinDataRate SlowestRate = new(bytesPerSecond: 1024, gracePeriod: TimeSpan.FromSeconds(5));
 
-    private static readonly Encoding Digits = new ContentLengthEncoding();
-    private static readonly Encoding Authority = new AuthorityEncoding();
+    private static readonly Encoding Digits = new ContentLengthHeaderEncoding();
+    private static readonly Encoding Authority = new AuthorityHeaderEncoding();
 
     /// <summary>Builds the app without starting it or writing to disk.</summary>
     public static WebApplication Build(ServerSettings settings, NodeHost host, ILoggerFactory loggers)
@@ -62,7 +62,7 @@ internal static class ServerApp
         builder.WebHost.UseUrls([.. settings.Listen, .. settings.MetricsListen]);
         builder.Services.AddSingleton(settings);
         builder.Services.AddSingleton(host);
-        builder.Services.AddSingleton<IHostLifetime, EmbeddedLifetime>();
+        builder.Services.AddSingleton<IHostLifetime, EmbeddedHostLifetime>();
         builder.Services.AddSingleton<ClientConnections>();
         AddServices(builder.Services, settings, loggers);
         builder.Services.AddApi();
@@ -128,7 +128,7 @@ internal static class ServerApp
     }
 
     /// <summary>Replaces the default host lifetime, which would handle the process's signals.</summary>
-    private sealed class EmbeddedLifetime : IHostLifetime
+    private sealed class EmbeddedHostLifetime : IHostLifetime
     {
         public Task WaitForStartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 

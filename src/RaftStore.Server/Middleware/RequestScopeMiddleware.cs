@@ -19,7 +19,7 @@ internal sealed class RequestScopeMiddleware(RequestDelegate next, NodeService n
     {
         long started = Stopwatch.GetTimestamp();
         ApiRequest request = ApiRequest.Of(context);
-        using ConnectionLimiter.BusyScope usage = new(context);
+        using ConnectionLimiter.BusyConnectionScope usage = new(context);
         using Activity? activity = telemetry.Begin(context, request);
         try
         {

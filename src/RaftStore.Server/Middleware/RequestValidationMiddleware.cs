@@ -44,7 +44,7 @@ internal sealed class RequestValidationMiddleware(RequestDelegate next, ServerSe
                 $"This node belongs to cluster {own}, but the request names another one in {CommonHeaders.ClusterHeader}.");
         }
 
-        if (RequestFraming.Check(context) is { } ambiguous)
+        if (RequestFramingValidator.Check(context) is { } ambiguous)
         {
             return ambiguous;
         }

@@ -97,7 +97,7 @@ internal sealed class ClientLimits(ServerSettings settings) : IDisposable
     {
         if (limiter is null)
         {
-            return NoLimit.Instance;
+            return NoOpDisposable.Instance;
         }
 
         RateLimitLease lease = limiter.AttemptAcquire(client);
@@ -110,9 +110,9 @@ internal sealed class ClientLimits(ServerSettings settings) : IDisposable
         return null;
     }
 
-    private sealed class NoLimit : IDisposable
+    private sealed class NoOpDisposable : IDisposable
     {
-        public static readonly NoLimit Instance = new();
+        public static readonly NoOpDisposable Instance = new();
 
         public void Dispose()
         {

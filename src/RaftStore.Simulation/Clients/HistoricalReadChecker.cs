@@ -16,7 +16,7 @@ internal sealed class HistoricalReadChecker
         using KvReader reader = view.OpenReader();
         bool found = reader.TryGet(Encoding.ASCII.GetBytes(key), revision, out KvItem item);
         (long, string?) now = found ? (item.ModRevision, Encoding.ASCII.GetString(item.Value.Span)) : (0, null);
-        if (CorruptVersion.IsCorrupt(now.Item2))
+        if (CorruptKeyVersion.IsCorrupt(now.Item2))
         {
             return;
         }

@@ -138,7 +138,7 @@ internal sealed class SimulatedWatcher
 
     private bool IsSame(KvView view, KvItem got, KvItem expected) => got with { Key = expected.Key, Value = expected.Value } == expected
         && got.Key.Span.SequenceEqual(expected.Key.Span)
-        && (got.Value.Span.SequenceEqual(expected.Value.Span) || (got.Value.Span is [CorruptVersion.Mark, ..] && _invariants.Corruption.IsIn(view)));
+        && (got.Value.Span.SequenceEqual(expected.Value.Span) || (got.Value.Span is [CorruptKeyVersion.Mark, ..] && _invariants.Corruption.IsIn(view)));
 
     private void NoteSource(SimulatedMachine machine)
     {

@@ -120,7 +120,7 @@ public sealed class SimulatedDisk : IFileSystem
     }
 
     /// <summary>A view of what <see cref="CopyDurable"/> would copy. The view is valid only until the disk is next used.</summary>
-    internal DurableView Durable => new(_root);
+    internal DurableFileSystemView Durable => new(_root);
 
     /// <summary>True once the file system fails every operation. Recovery needs a remount, which ends the process.</summary>
     public bool HasGivenUp { get; private set; }

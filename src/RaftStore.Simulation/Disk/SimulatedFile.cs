@@ -33,11 +33,11 @@ internal sealed class SimulatedFile
     public int DurableLengthBytes { get; private set; }
 
     /// <summary>The durable image's current contents, for a later comparison.</summary>
-    public DurableImage DurableImage => new((byte[]?[])_durable.Clone(), DurableLengthBytes);
+    public DurableFileImage DurableFileImage => new((byte[]?[])_durable.Clone(), DurableLengthBytes);
 
     /// <summary>Whether the durable file still equals the given image up to the offset <c>bytes</c>. If the image is shorter than <c>bytes</c>, the lengths
     /// must match too. Durable sectors are never changed in place, so sectors with the same reference need no comparison.</summary>
-    public bool IsUnchanged(in DurableImage image, long bytes)
+    public bool IsUnchanged(in DurableFileImage image, long bytes)
     {
         if (bytes > image.LengthBytes && DurableLengthBytes != image.LengthBytes)
         {
@@ -282,4 +282,4 @@ internal sealed class SimulatedFile
 /// <summary>A snapshot of a file's durable content.</summary>
 /// <param name="Sectors">Every sector; null for a sector of zeros. Shared with the file, and never changed.</param>
 /// <param name="LengthBytes">The file's length.</param>
-internal readonly record struct DurableImage(byte[]?[] Sectors, int LengthBytes);
+internal readonly record struct DurableFileImage(byte[]?[] Sectors, int LengthBytes);

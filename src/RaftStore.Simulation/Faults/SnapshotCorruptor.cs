@@ -16,7 +16,7 @@ internal static class SnapshotCorruptor
 {
     /// <summary>Rewrites the newest snapshot in a data directory that is not in use.</summary>
     /// <returns>The changed version; null if there is no snapshot, or if it lacks the key <c>Workload.LastingKey</c>.</returns>
-    public static CorruptVersion? Rewrite(IFileSystem files, string dataPath)
+    public static CorruptKeyVersion? Rewrite(IFileSystem files, string dataPath)
     {
         using DataDirectory directory = DataDirectory.Open(files, dataPath);
         ClusterId cluster = directory.Identity!.Cluster;
@@ -55,7 +55,7 @@ internal static class SnapshotCorruptor
         return content.WrittenSpan.ToArray();
     }
 
-    private static CorruptVersion? Alter(byte[] content)
+    private static CorruptKeyVersion? Alter(byte[] content)
     {
         List<ValueLocation> places = [.. PlacesIn(content)];
         if (places.Find(place => place.KeyText == Workload.LastingKey) is not { } chosen)
@@ -63,7 +63,7 @@ internal static class SnapshotCorruptor
             return null;
         }
 
-        content[chosen.ValueOffset] = CorruptVersion.Mark;
+        content[chosen.ValueOffset] = CorruptKeyVersion.Mark;
         VersionTotals totals = default;
         foreach (ValueLocation place in places)
         {
@@ -73,7 +73,7 @@ internal static class SnapshotCorruptor
 
         StateSummary header = SnapshotFormat.ReadHeader(content, out int tables, out _);
         SnapshotFormat.WriteHeader(content, header with { VersionSum = totals.HashSum }, tables);
-        return new CorruptVersion(chosen.KeyText, chosen.Stamp.ModRevision);
+        return new CorruptKeyVersion(chosen.KeyText, chosen.Stamp.ModRevision);
     }
 
     private static IEnumerable<ValueLocation> PlacesIn(byte[] content)

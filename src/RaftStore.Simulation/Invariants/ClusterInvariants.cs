@@ -43,7 +43,7 @@ internal sealed class ClusterInvariants
     public InjectedCorruption Corruption { get; }
 
     /// <summary>The run's coverage points.</summary>
-    public Coverage Coverage => _world.Coverage;
+    public CoverageCounters Coverage => _world.Coverage;
 
     /// <summary>The newest configuration that any node has committed, and the index of its entry.</summary>
     public (long Index, Configuration Configuration) CommittedConfiguration => _configurations.Committed;

@@ -13,7 +13,7 @@ internal sealed class DurableStateReader
 
     private readonly ClusterId _cluster;
     private readonly LiveLogReader _log;
-    private Dictionary<string, DurableImage> _images = new(StringComparer.Ordinal);
+    private Dictionary<string, DurableFileImage> _images = new(StringComparer.Ordinal);
     private IReadOnlyList<string> _snapshots = [];
     private SnapshotFile? _latest;
     private bool _hasLooked;
@@ -31,7 +31,7 @@ internal sealed class DurableStateReader
     /// <exception cref="DataDirectoryException">A node would refuse to start from this image. The next read starts from scratch.</exception>
     public void Look(SimulatedDisk disk)
     {
-        DurableView durable = disk.Durable;
+        DurableFileSystemView durable = disk.Durable;
         bool hadLooked = _hasLooked;
         _hasLooked = false;
         IReadOnlyList<string> snapshots = durable.ListFiles(SnapshotPath);
@@ -46,15 +46,15 @@ internal sealed class DurableStateReader
         _hasLooked = true;
     }
 
-    private bool IsUnchanged(DurableView durable, string path, long bytes) => _images.TryGetValue(path, out DurableImage image)
+    private bool IsUnchanged(DurableFileSystemView durable, string path, long bytes) => _images.TryGetValue(path, out DurableFileImage image)
         && durable.IsUnchanged(path, image, bytes);
 
-    private void Remember(DurableView durable)
+    private void Remember(DurableFileSystemView durable)
     {
-        Dictionary<string, DurableImage> images = new(StringComparer.Ordinal);
+        Dictionary<string, DurableFileImage> images = new(StringComparer.Ordinal);
         foreach (string path in durable.ListFiles(WalPath).Select(name => $"{WalPath}/{name}").Concat(_snapshots.Select(name => $"{SnapshotPath}/{name}")))
         {
-            images.Add(path, _images.TryGetValue(path, out DurableImage image) && durable.IsUnchanged(path, image, long.MaxValue)
+            images.Add(path, _images.TryGetValue(path, out DurableFileImage image) && durable.IsUnchanged(path, image, long.MaxValue)
                 ? image : durable.ImageOf(path)!.Value);
         }
 

@@ -7,7 +7,7 @@ namespace RaftStore.Simulation.Invariants;
 /// <summary>A version of a key whose stored value differs from the value that was written.</summary>
 /// <param name="Key">The corrupted key.</param>
 /// <param name="ModRevision">The revision of the corrupted version.</param>
-internal sealed record CorruptVersion(string Key, long ModRevision)
+internal sealed record CorruptKeyVersion(string Key, long ModRevision)
 {
     /// <summary>The first byte of every corrupted value. No client writes a value that starts with this byte.</summary>
     public const byte Mark = (byte)'w';
@@ -27,7 +27,7 @@ internal sealed class InjectedCorruption(SimulatedWorld world)
     public SimulatedMachine? Victim { get; set; }
 
     /// <summary>The corrupted version; null until the fault has happened.</summary>
-    public CorruptVersion? Version { get; set; }
+    public CorruptKeyVersion? Version { get; set; }
 
     /// <summary>True once another machine has received the corrupted version.</summary>
     public bool HasSpread { get; private set; }
@@ -45,7 +45,7 @@ internal sealed class InjectedCorruption(SimulatedWorld world)
 
         // A version that the state has dropped may still be in memory.
         return view.Versions.Find(key, ChangeId.EndOf(Math.Max(Version.ModRevision, view.Summary.DroppedRevision))) is { } version
-            && version.ModRevision == Version.ModRevision && version.Value is [CorruptVersion.Mark, ..];
+            && version.ModRevision == Version.ModRevision && version.Value is [CorruptKeyVersion.Mark, ..];
     }
 
     /// <summary>Called after an iteration of a machine's event loop.</summary>
@@ -71,7 +71,7 @@ internal sealed class InjectedCorruption(SimulatedWorld world)
     /// <returns>True if the value is corrupted. The run fails unless the injected corruption is in this machine or in a past or present leader.</returns>
     public bool IsExpected(SimulatedMachine machine, string? value)
     {
-        if (!CorruptVersion.IsCorrupt(value))
+        if (!CorruptKeyVersion.IsCorrupt(value))
         {
             return false;
         }

@@ -8,7 +8,7 @@ namespace RaftStore.Simulation.Invariants;
 /// another leader wrote at the same moment, but this check detects every violation at once.</summary>
 internal sealed class ReadInvariants
 {
-    private readonly Dictionary<(NodeId From, long Id), ReadStart> _asked = [];
+    private readonly Dictionary<(NodeId From, long Id), PendingReadIndex> _asked = [];
     private readonly HashSet<(NodeId From, long Id)> _ids = [];
     private readonly Dictionary<(NodeId Leader, long Term, long Round), long> _rounds = [];
     private readonly Dictionary<(NodeId Leader, long Term, NodeId Voter), long> _onResponse = [];
@@ -28,7 +28,7 @@ internal sealed class ReadInvariants
                 // A late response to one request must not be mistaken for the response to another.
                 SimAssert.That(_ids.Add((request.From, request.Id.Value)),
                     $"{sender.Id} asks for a read index under the id {request.Id.Value}, which it used before");
-                _asked.Add((request.From, request.Id.Value), new ReadStart(_messages, _committed));
+                _asked.Add((request.From, request.Id.Value), new PendingReadIndex(_messages, _committed));
                 break;
             case Heartbeat heartbeat:
                 _rounds.TryAdd((heartbeat.From, heartbeat.Term, heartbeat.ReadRound), _messages);
@@ -37,13 +37,13 @@ internal sealed class ReadInvariants
                 (NodeId, long, NodeId) voter = (response.To, response.Term, response.From);
                 _onResponse[voter] = Math.Max(_onResponse.GetValueOrDefault(voter), response.ReadRound);
                 break;
-            case ReadIndexResponse { Index: >= 0 } response when _asked.Remove((response.To, response.Id.Value), out ReadStart asked):
+            case ReadIndexResponse { Index: >= 0 } response when _asked.Remove((response.To, response.Id.Value), out PendingReadIndex asked):
                 Check(sender, response, asked);
                 break;
         }
     }
 
-    private void Check(SimulatedMachine leader, ReadIndexResponse response, ReadStart asked)
+    private void Check(SimulatedMachine leader, ReadIndexResponse response, PendingReadIndex asked)
     {
         SimAssert.That(
             response.Index >= asked.Committed,
@@ -69,5 +69,5 @@ internal sealed class ReadInvariants
         return 2 * confirming > voters.Length;
     }
 
-    private readonly record struct ReadStart(long Message, long Committed);
+    private readonly record struct PendingReadIndex(long Message, long Committed);
 }

@@ -33,7 +33,7 @@ internal abstract class SimulatedWorld
 
     public SimulatedNetwork Network { get; }
 
-    public Coverage Coverage { get; } = new();
+    public CoverageCounters Coverage { get; } = new();
 
     /// <summary>The cluster's id; none before it is bootstrapped.</summary>
     public ClusterId Cluster { get; private set; }

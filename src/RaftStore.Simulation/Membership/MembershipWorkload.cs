@@ -21,7 +21,7 @@ internal sealed class MembershipWorkload
     private readonly List<AdminOperation> _operations = [];
     private readonly List<JoiningNode> _joiners = [];
     private readonly List<SimulatedOperator> _operators = [];
-    private readonly RacingOperator _racing;
+    private readonly MembershipRaceInjector _racing;
     private long _votersQuietFromUs = -1;
     private long _wipedUs = -LingerUs;
 
@@ -31,7 +31,7 @@ internal sealed class MembershipWorkload
         _invariants = invariants;
         _random = new RandomStream(world.Seed, "membership");
         Budget = new FaultBudget(world, this, invariants);
-        _racing = new RacingOperator(world, this, invariants);
+        _racing = new MembershipRaceInjector(world, this, invariants);
         for (int i = 0; i < Operators; i++)
         {
             _operators.Add(new SimulatedOperator(world, this, invariants, i));

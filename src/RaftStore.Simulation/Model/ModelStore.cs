@@ -14,7 +14,7 @@ internal sealed record ModelLease(long Id, long TtlMs, long EndMs, bool IsSingle
 
 /// <summary>A naive store with transactions, leases, sessions and one lock. It shares only the decoders with the real store. It supports only the commands that
 /// the workload sends, and enforces no limits, because no run would reach them.</summary>
-internal sealed class ModelStore(Coverage coverage)
+internal sealed class ModelStore(CoverageCounters coverage)
 {
     /// <summary>The only lock.</summary>
     public const string LockName = "job";

@@ -18,7 +18,7 @@ public sealed class LogReader
 
     private readonly IFileSystem _files;
     private readonly string _directory;
-    private readonly Dictionary<EntryId, Cursor> _cursors = [];
+    private readonly Dictionary<EntryId, RecordCursor> _cursors = [];
     private volatile SegmentMap _map;
     private long _followedChanges = -1;
 
@@ -65,7 +65,7 @@ public sealed class LogReader
 
             try
             {
-                return new BatchSearch(this, map, last, upTo, maxBytes).Run();
+                return new EntryBatchCollector(this, map, last, upTo, maxBytes).Run();
             }
             catch (StorageException) when (map != _map)
             {
@@ -75,15 +75,15 @@ public sealed class LogReader
     }
 
     /// <summary>The position of the next record to read, and the checksum that this record must be chained to.</summary>
-    private readonly record struct Cursor(LogPosition Position, uint Chain, uint Epoch);
+    private readonly record struct RecordCursor(LogPosition Position, uint Chain, uint Epoch);
 
-    private sealed class BatchSearch(LogReader log, SegmentMap map, EntryId last, long upTo, int maxBytes)
+    private sealed class EntryBatchCollector(LogReader log, SegmentMap map, EntryId last, long upTo, int maxBytes)
     {
         private readonly List<EntryBatch> _batches = [];
         private EntryId _before = last;
         private EntryId _last = last;
         private long _bytes;
-        private Cursor _cursor;
+        private RecordCursor _cursor;
 
         public LogSlice? Run()
         {
@@ -136,7 +136,7 @@ public sealed class LogReader
                     return true;
                 }
 
-                _cursor = new Cursor(_cursor.Position with { OffsetBytes = _cursor.Position.OffsetBytes + record.LengthBytes }, record.Crc,
+                _cursor = new RecordCursor(_cursor.Position with { OffsetBytes = _cursor.Position.OffsetBytes + record.LengthBytes }, record.Crc,
                     record.Header.Epoch);
                 if (_last.Index >= upTo)
                 {
@@ -144,7 +144,7 @@ public sealed class LogReader
                 }
             }
 
-            return isLast ? throw Damaged(_cursor.Position, $"{RecoveryTable.RuleFor(found).What}, where entry {_last.Index + 1} should follow") : false;
+            return isLast ? throw Damaged(_cursor.Position, $"{WalRecoveryTable.RuleFor(found).What}, where entry {_last.Index + 1} should follow") : false;
         }
 
         /// <returns>False if the batch would exceed the size limit, and is left for the next read.</returns>
@@ -186,7 +186,7 @@ public sealed class LogReader
                 throw Damaged(_cursor.Position, $"a durable record is damaged, where entry {_last.Index + 1} should follow");
             }
 
-            _cursor = new Cursor(new LogPosition(reader.Sequence, SegmentHeader.Bytes), crc, header.Epoch);
+            _cursor = new RecordCursor(new LogPosition(reader.Sequence, SegmentHeader.Bytes), crc, header.Epoch);
         }
 
         private DataDirectoryException Damaged(LogPosition position, string finding)

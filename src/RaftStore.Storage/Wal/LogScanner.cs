@@ -55,8 +55,8 @@ internal sealed class ScannedLog
 /// fewer than n bytes, returns true only if the whole file is unchanged.</param>
 internal readonly record struct CachedScan(ScannedLog Log, Func<string, long, bool> IsUnchanged);
 
-/// <summary>Reads the segments at startup. The scanner follows the chain of records from the oldest segment. Where the chain stops, <see cref="RecoveryTable"/>
-/// decides whether the log is intact. Nothing on the disk is changed.</summary>
+/// <summary>Reads the segments at startup. The scanner follows the chain of records from the oldest segment. Where the chain stops,
+/// <see cref="WalRecoveryTable"/> decides whether the log is intact. Nothing on the disk is changed.</summary>
 internal sealed class LogScanner
 {
     /// <summary>How many bytes of a spare file are searched for evidence that the file was in use.</summary>
@@ -311,16 +311,16 @@ internal sealed class LogScanner
         // A segment with a successor was synced completely, so any trailing bytes are left over from before the file was recycled.
         TailScanResult evidence = next is null ? TailScanResult.Collect(reader, log.End.OffsetBytes, reader.LengthBytes, _durable.Epoch) : default;
         LogPosition proven = next?.ProvenDurable ?? Later(_durable.Position, evidence.ProvenDurable);
-        switch (RecoveryTable.Decide(found, log.End < proven))
+        switch (WalRecoveryTable.Decide(found, log.End < proven))
         {
             case RecoveryVerdict.End:
             case RecoveryVerdict.TornTail:
                 log.TornBytes += next is not null ? 0 : TornBytes(reader, log.End.OffsetBytes, found, evidence);
                 return;
             case RecoveryVerdict.Corrupt:
-                throw Corrupt(log.End.Segment, log.End.OffsetBytes, $"{RecoveryTable.RuleFor(found).What} (the log was durable up to {proven})");
+                throw Corrupt(log.End.Segment, log.End.OffsetBytes, $"{WalRecoveryTable.RuleFor(found).What} (the log was durable up to {proven})");
             case RecoveryVerdict.Unsupported:
-                throw Corrupt(log.End.Segment, log.End.OffsetBytes, RecoveryTable.RuleFor(found).What);
+                throw Corrupt(log.End.Segment, log.End.OffsetBytes, WalRecoveryTable.RuleFor(found).What);
             default:
                 throw new InvalidOperationException($"{found} cannot be accepted where the chain ends");
         }

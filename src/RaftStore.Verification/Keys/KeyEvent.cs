@@ -3,7 +3,7 @@ using RaftStore.Verification.Operations;
 namespace RaftStore.Verification.Keys;
 
 /// <summary>What an operation proves about its key at the moment it takes effect.</summary>
-internal enum KeyRequirement
+internal enum RequiredKeyState
 {
     /// <summary>The operation requires nothing of the key.</summary>
     Any,
@@ -25,7 +25,7 @@ internal enum KeyRequirement
 }
 
 /// <summary>What an operation does to its key.</summary>
-internal enum KeyEffect
+internal enum KeyWriteEffect
 {
     /// <summary>The key is unchanged.</summary>
     None,
@@ -43,9 +43,9 @@ internal sealed record KeyEvent
     /// <summary>The operation; a range operation has one event for each of its keys.</summary>
     public required Operation Source { get; init; }
 
-    public KeyRequirement Requirement { get; init; }
+    public RequiredKeyState Requirement { get; init; }
 
-    public KeyEffect Effect { get; init; }
+    public KeyWriteEffect Effect { get; init; }
 
     /// <summary>The observed value.</summary>
     public string? Seen { get; init; }
@@ -75,7 +75,7 @@ internal sealed record KeyEvent
 
     /// <summary>Returns a copy of the event with an unknown outcome. A read then proves nothing, and a write may or may not have happened.</summary>
     /// <returns>Null if the event then proves nothing.</returns>
-    public KeyEvent? Weakened() => Effect == KeyEffect.None ? null : this with
+    public KeyEvent? Weakened() => Effect == KeyWriteEffect.None ? null : this with
     {
         IsCertain = false,
         To = long.MaxValue,
@@ -83,8 +83,8 @@ internal sealed record KeyEvent
         Floor = RevisionLowerBound.None,
         // Without a response, only the request's own condition applies: a delete no longer proves that the key existed.
         Requirement = Source.Condition switch
-        { { IsAbsent: true } => KeyRequirement.Absent, { IsExists: true } => KeyRequirement.Present, { IsRevision: true } => KeyRequirement.Revision,
-            _ => KeyRequirement.Any
+        { { IsAbsent: true } => RequiredKeyState.Absent, { IsExists: true } => RequiredKeyState.Present, { IsRevision: true } => RequiredKeyState.Revision,
+            _ => RequiredKeyState.Any
         },
     };
 }

@@ -30,7 +30,9 @@ internal static class KeyEvents
         if (operation.Changed)
         {
             KeyEvent done = Conditioned(blank with { Effect = EffectOf(operation), Written = WrittenBy(operation) });
-            return operation.Kind == OperationKind.Delete && done.Requirement == KeyRequirement.Any ? done with { Requirement = KeyRequirement.Present } : done;
+            return operation.Kind == OperationKind.Delete && done.Requirement == RequiredKeyState.Any
+                ? done with { Requirement = RequiredKeyState.Present }
+                : done;
         }
 
         return Failed(blank, operation, out contradiction);
@@ -38,7 +40,7 @@ internal static class KeyEvents
 
     /// <summary>Converts a range operation into an event on one of its keys; null if the operation proves nothing about the key.</summary>
     /// <param name="item">The key's item in the response; null if the response did not include the key.</param>
-    public static KeyEvent? OfRange(Operation operation, ReadItem? item, RevisionLowerBound floor)
+    public static KeyEvent? OfRange(Operation operation, RangeReadItem? item, RevisionLowerBound floor)
     {
         bool isUnknown = operation.Outcome == OperationOutcome.Unknown;
         if (operation.Outcome == OperationOutcome.NotApplied || (isUnknown && operation.Kind == OperationKind.Range))
@@ -53,9 +55,9 @@ internal static class KeyEvents
         }
 
         // The response to a range deletion shows only whether any key was deleted, not which keys.
-        return isUnknown ? blank with { Effect = KeyEffect.Delete, IsCertain = false }
-            : operation.Changed ? blank with { Effect = KeyEffect.Delete, To = operation.CompletedAt, Revision = operation.Revision }
-            : blank with { Requirement = KeyRequirement.Absent, To = operation.CompletedAt, Revision = operation.Revision };
+        return isUnknown ? blank with { Effect = KeyWriteEffect.Delete, IsCertain = false }
+            : operation.Changed ? blank with { Effect = KeyWriteEffect.Delete, To = operation.CompletedAt, Revision = operation.Revision }
+            : blank with { Requirement = RequiredKeyState.Absent, To = operation.CompletedAt, Revision = operation.Revision };
     }
 
     private static KeyEvent Read(KeyEvent blank, Operation operation, string? value, long modRevision)
@@ -63,7 +65,7 @@ internal static class KeyEvents
         bool isPast = operation.AtRevision >= 0;
         return blank with
         {
-            Requirement = value is null ? KeyRequirement.Absent : KeyRequirement.Value,
+            Requirement = value is null ? RequiredKeyState.Absent : RequiredKeyState.Value,
             Seen = value,
             SeenRevision = value is null ? -1 : modRevision,
             Revision = isPast ? operation.AtRevision : blank.Revision,
@@ -73,9 +75,9 @@ internal static class KeyEvents
 
     private static KeyEvent Conditioned(KeyEvent blank) => blank.Source.Condition switch
     {
-        { IsAbsent: true } => blank with { Requirement = KeyRequirement.Absent },
-        { IsExists: true } => blank with { Requirement = KeyRequirement.Present },
-        { IsRevision: true } condition => blank with { Requirement = KeyRequirement.Revision, SeenRevision = condition.Revision },
+        { IsAbsent: true } => blank with { Requirement = RequiredKeyState.Absent },
+        { IsExists: true } => blank with { Requirement = RequiredKeyState.Present },
+        { IsRevision: true } condition => blank with { Requirement = RequiredKeyState.Revision, SeenRevision = condition.Revision },
         _ => blank,
     };
 
@@ -88,7 +90,7 @@ internal static class KeyEvents
         if (condition.IsNone)
         {
             contradiction = operation.Kind == OperationKind.Put ? "an unconditional put was reported to have changed nothing" : null;
-            return blank with { Requirement = KeyRequirement.Absent };
+            return blank with { Requirement = RequiredKeyState.Absent };
         }
 
         bool heldAfterAll = (condition.IsAbsent && current == 0) || (condition.IsExists && current > 0)
@@ -101,13 +103,13 @@ internal static class KeyEvents
             return null;
         }
 
-        return condition.IsExists || current == 0 ? blank with { Requirement = KeyRequirement.Absent }
-            : current > 0 ? blank with { Requirement = KeyRequirement.Revision, SeenRevision = current }
-            : condition.IsAbsent ? blank with { Requirement = KeyRequirement.Present }
-            : blank with { Requirement = KeyRequirement.NotRevision, SeenRevision = condition.Revision };
+        return condition.IsExists || current == 0 ? blank with { Requirement = RequiredKeyState.Absent }
+            : current > 0 ? blank with { Requirement = RequiredKeyState.Revision, SeenRevision = current }
+            : condition.IsAbsent ? blank with { Requirement = RequiredKeyState.Present }
+            : blank with { Requirement = RequiredKeyState.NotRevision, SeenRevision = condition.Revision };
     }
 
-    private static KeyEffect EffectOf(Operation operation) => operation.Kind == OperationKind.Put ? KeyEffect.Write : KeyEffect.Delete;
+    private static KeyWriteEffect EffectOf(Operation operation) => operation.Kind == OperationKind.Put ? KeyWriteEffect.Write : KeyWriteEffect.Delete;
 
     private static string? WrittenBy(Operation operation) => operation.Kind == OperationKind.Put ? operation.Value : null;
 }

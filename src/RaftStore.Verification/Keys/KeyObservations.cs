@@ -23,7 +23,7 @@ internal sealed class KeyObservations
     public List<KeyEvent> Events { get; } = [];
 
     /// <summary>The first contradiction found; null if there is none.</summary>
-    public Contradiction? Contradiction { get; private set; }
+    public HistoryContradiction? Contradiction { get; private set; }
 
     /// <summary>Describes how a range read or a historical read contradicts the writes with known revisions; null if there is no contradiction.</summary>
     public string? Disagreement { get; set; }
@@ -57,7 +57,7 @@ internal sealed class KeyObservations
     public void Add(KeyEvent entry)
     {
         Events.Add(entry);
-        if (entry.Effect != KeyEffect.Write)
+        if (entry.Effect != KeyWriteEffect.Write)
         {
             return;
         }
@@ -84,14 +84,14 @@ internal sealed class KeyObservations
         if (!_writers.TryGetValue(value, out KeyEvent? writer))
         {
             Contradict(_refused.TryGetValue(value, out Operation? refused)
-                ? new Contradiction($"'{Short(Key)}' held '{Short(value)}', the value of a write that was reported as not applied", refused, by)
-                : new Contradiction($"'{Short(Key)}' held '{Short(value)}', which no write explains", by));
+                ? new HistoryContradiction($"'{Short(Key)}' held '{Short(value)}', the value of a write that was reported as not applied", refused, by)
+                : new HistoryContradiction($"'{Short(Key)}' held '{Short(value)}', which no write explains", by));
             return;
         }
 
         if (by.Outcome == OperationOutcome.Ok && by.CompletedAt < writer.From)
         {
-            Contradict(new Contradiction($"'{Short(Key)}' held '{Short(value)}' before any client had begun to write it",
+            Contradict(new HistoryContradiction($"'{Short(Key)}' held '{Short(value)}' before any client had begun to write it",
                 by, writer.Source));
         }
 
@@ -105,7 +105,7 @@ internal sealed class KeyObservations
             Learn(value, modRevision, by);
             if (writer.Floor.Revision >= modRevision)
             {
-                Contradict(new Contradiction(
+                Contradict(new HistoryContradiction(
                     $"'{Short(value)}' was written at revision {modRevision}, although revision {writer.Floor.Revision} had been returned before "
                     + $"that write began", writer.Floor.By!, writer.Source, by));
             }
@@ -135,7 +135,7 @@ internal sealed class KeyObservations
 
     /// <summary>The applied writes with known revisions, in order. Use this only after all events are added.</summary>
     public KnownWrite[] Known => _known ??= [.. Events
-        .Where(entry => entry.Effect != KeyEffect.None && (entry.IsCertain || (entry.Written is not null && HasSeen(entry.Written))))
+        .Where(entry => entry.Effect != KeyWriteEffect.None && (entry.IsCertain || (entry.Written is not null && HasSeen(entry.Written))))
         .Select(entry => new KnownWrite(RevisionOf(entry), entry.Written, entry))
         .Where(write => write.Revision >= 0)
         .OrderBy(write => write.Revision)];
@@ -156,21 +156,21 @@ internal sealed class KeyObservations
     }
 
     /// <summary>Records a contradiction. Only the first contradiction is kept, because it often causes the later ones.</summary>
-    public void Contradict(Contradiction contradiction) => Contradiction ??= contradiction;
+    public void Contradict(HistoryContradiction contradiction) => Contradiction ??= contradiction;
 
     private bool HasKnownPlace(KeyEvent entry) =>
-        entry.Effect == KeyEffect.None
-            || (entry.IsCertain ? RevisionOf(entry) >= 0 : entry.Effect == KeyEffect.Write && (!HasSeen(entry.Written!) || RevisionOf(entry) >= 0));
+        entry.Effect == KeyWriteEffect.None
+            || (entry.IsCertain ? RevisionOf(entry) >= 0 : entry.Effect == KeyWriteEffect.Write && (!HasSeen(entry.Written!) || RevisionOf(entry) >= 0));
 
     /// <summary>True if the event may depend on a write whose value no client saw.</summary>
-    private bool MayNeedUnseenWrite(KeyEvent entry) => entry.Requirement is KeyRequirement.Present or KeyRequirement.NotRevision
-        || (entry.Requirement == KeyRequirement.Revision && ValueOf(entry.SeenRevision) is null);
+    private bool MayNeedUnseenWrite(KeyEvent entry) => entry.Requirement is RequiredKeyState.Present or RequiredKeyState.NotRevision
+        || (entry.Requirement == RequiredKeyState.Revision && ValueOf(entry.SeenRevision) is null);
 
     private void Learn(string value, long revision, Operation by)
     {
         if (!_revisions.TryAdd(value, (revision, by)) && _revisions[value].Revision != revision)
         {
-            Contradict(new Contradiction(
+            Contradict(new HistoryContradiction(
                 $"the responses say that '{Short(value)}' was written to '{Short(Key)}' at revision {_revisions[value].Revision} and at revision "
                 + $"{revision}: it took effect twice, or one response is wrong", _revisions[value].By, by));
         }
@@ -178,7 +178,7 @@ internal sealed class KeyObservations
         if (!_values.TryAdd(revision, value) && _values[revision] != value)
         {
             string other = _values[revision];
-            Contradict(new Contradiction(
+            Contradict(new HistoryContradiction(
                 $"the responses say that revision {revision} of '{Short(Key)}' wrote both '{Short(other)}' and '{Short(value)}'",
                 _revisions[other].By, by));
         }

@@ -25,4 +25,4 @@ internal readonly record struct RevisionLowerBound(long Revision, Operation? By)
 /// <summary>A contradiction found without a search.</summary>
 /// <param name="Title">What is wrong, in one sentence.</param>
 /// <param name="Piece">The operations that contradict each other.</param>
-internal sealed record Contradiction(string Title, params IReadOnlyList<Operation> Piece);
+internal sealed record HistoryContradiction(string Title, params IReadOnlyList<Operation> Piece);

@@ -37,7 +37,7 @@ public enum OperationOutcome
 /// <param name="Key">The key.</param>
 /// <param name="Value">Its value.</param>
 /// <param name="ModRevision">The revision that wrote the value; -1 if the response did not say.</param>
-public readonly record struct ReadItem(string Key, string Value, long ModRevision);
+public readonly record struct RangeReadItem(string Key, string Value, long ModRevision);
 
 /// <summary>A client's request and its outcome. Immutable.</summary>
 /// <remarks> Keys and values are compared ordinally. Every write to a key must use a new value, so that a read identifies the write it saw. Revisions come from
@@ -84,7 +84,7 @@ public sealed record Operation
     public long AtRevision { get; init; } = -1;
 
     /// <summary>For a range read: the keys it returned, in any order.</summary>
-    public IReadOnlyList<ReadItem> Items { get; init; } = [];
+    public IReadOnlyList<RangeReadItem> Items { get; init; } = [];
 
     /// <summary>True if the operation can change the store.</summary>
     public bool IsWrite => Kind is OperationKind.Put or OperationKind.Delete or OperationKind.DeleteRange;

@@ -85,7 +85,7 @@ internal static class OperationFormatter
     }
 
     /// <summary>The item that a range read returned for a key, or null.</summary>
-    public static ReadItem? Seen(Operation range, string key)
+    public static RangeReadItem? Seen(Operation range, string key)
     {
         int index = range.Items.ToList().FindIndex(item => item.Key == key);
         return index < 0 ? null : range.Items[index];

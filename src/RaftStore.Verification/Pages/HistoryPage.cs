@@ -8,7 +8,7 @@ namespace RaftStore.Verification.Pages;
 public static class HistoryPage
 {
     /// <summary>Maximum number of operations of a violation that are described individually.</summary>
-    private const int MaxDescribed = Search.DeadEnd.MaxOrder;
+    private const int MaxDescribed = Search.SearchDeadEnd.MaxOrder;
 
     /// <summary>Returns a section for each violation: the drawing, the operations in sentences, and why no order explains them. Use the result in a page with
     /// <see cref="PageStyle"/>.</summary>

@@ -32,7 +32,7 @@ internal sealed class ObservedRevisions
 
     /// <summary>Finds impossible revisions and stale responses. A response is stale if a client had seen a higher revision before the request was
     /// sent.</summary>
-    public IEnumerable<Contradiction> Check(IEnumerable<Operation> history)
+    public IEnumerable<HistoryContradiction> Check(IEnumerable<Operation> history)
     {
         foreach (Operation operation in history.Where(operation => operation.Outcome == OperationOutcome.Ok))
         {
@@ -40,7 +40,7 @@ internal sealed class ObservedRevisions
             long before = index < 0 ? -1 : _revisions[index];
             if (operation.IsWrite && operation.Changed ? before >= 0 && operation.Revision <= before : operation.Revision < before)
             {
-                yield return new Contradiction(
+                yield return new HistoryContradiction(
                     operation.IsWrite && operation.Changed
                         ? $"a write got revision {operation.Revision}, although revision {before} had been returned before it began"
                         : $"a response was at revision {operation.Revision}, although revision {before} had been returned before the request was sent",
@@ -50,7 +50,7 @@ internal sealed class ObservedRevisions
 
             if (operation.Revision >= 0 && ImpossibleRevision(operation) is { } impossible)
             {
-                yield return new Contradiction(impossible, operation);
+                yield return new HistoryContradiction(impossible, operation);
             }
         }
     }
@@ -59,7 +59,7 @@ internal sealed class ObservedRevisions
     private static long HighestRevision(Operation operation)
     {
         long told = Math.Max(operation.Revision, Math.Max(operation.ModRevision, operation.AtRevision));
-        foreach (ReadItem item in operation.Items)
+        foreach (RangeReadItem item in operation.Items)
         {
             told = Math.Max(told, item.ModRevision);
         }

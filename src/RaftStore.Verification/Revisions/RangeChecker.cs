@@ -37,15 +37,15 @@ internal sealed class RangeChecker
 
     /// <summary>Records, for every key, the values that range reads returned.</summary>
     /// <returns>Keys that a range read returned but that were never written.</returns>
-    public IEnumerable<(string Key, Contradiction Contradiction)> AddObservations()
+    public IEnumerable<(string Key, HistoryContradiction Contradiction)> AddObservations()
     {
         foreach (Operation range in _ranges)
         {
-            foreach (ReadItem item in range.Items)
+            foreach (RangeReadItem item in range.Items)
             {
                 if (!range.Covers(item.Key))
                 {
-                    yield return (item.Key, new Contradiction($"a range showed '{Short(item.Key)}', which lies outside it", range));
+                    yield return (item.Key, new HistoryContradiction($"a range showed '{Short(item.Key)}', which lies outside it", range));
                 }
                 else if (_facts.TryGetValue(item.Key, out KeyObservations? facts))
                 {
@@ -54,7 +54,7 @@ internal sealed class RangeChecker
                 else
                 {
                     yield return (item.Key,
-                        new Contradiction($"a range showed '{Short(item.Key)}' = '{Short(item.Value)}', which no write explains", range));
+                        new HistoryContradiction($"a range showed '{Short(item.Key)}' = '{Short(item.Value)}', which no write explains", range));
                 }
             }
         }
@@ -67,11 +67,11 @@ internal sealed class RangeChecker
         HashSet<string> settled = [.. _facts.Values.Where(facts => facts.IsSettled).Select(facts => facts.Key)];
         foreach (Operation range in _ranges.Where(range => range.Kind == OperationKind.Range && range.Outcome == OperationOutcome.Ok))
         {
-            Dictionary<string, ReadItem> shown = Shown(range);
+            Dictionary<string, RangeReadItem> shown = Shown(range);
             long revision = range.AtRevision >= 0 ? range.AtRevision : range.Revision;
             foreach (string key in KeysOf(range))
             {
-                ReadItem? item = shown.TryGetValue(key, out ReadItem found) ? found : null;
+                RangeReadItem? item = shown.TryGetValue(key, out RangeReadItem found) ? found : null;
                 KeyObservations facts = _facts[key];
                 if (revision < 0 || !settled.Contains(key))
                 {
@@ -119,10 +119,10 @@ internal sealed class RangeChecker
             : $"{reader} shows '{key}' = '{Short(value)}', {truth}";
     }
 
-    private static Dictionary<string, ReadItem> Shown(Operation range)
+    private static Dictionary<string, RangeReadItem> Shown(Operation range)
     {
-        Dictionary<string, ReadItem> shown = new(range.Items.Count, StringComparer.Ordinal);
-        foreach (ReadItem item in range.Items)
+        Dictionary<string, RangeReadItem> shown = new(range.Items.Count, StringComparer.Ordinal);
+        foreach (RangeReadItem item in range.Items)
         {
             shown[item.Key] = item;
         }

@@ -34,7 +34,7 @@ internal sealed class LinearizationSearch
 
     private readonly SearchProblem _problem;
     private readonly RequiredOperation[] _operations;
-    private readonly EventOrder _order;
+    private readonly CallReturnList _order;
     private readonly SearchCache _cache;
     private readonly SearchLimits _limits;
     private readonly ulong[] _placedBits;
@@ -53,13 +53,13 @@ internal sealed class LinearizationSearch
         _problem = problem;
         _limits = limits;
         _operations = problem.Operations;
-        _order = new EventOrder(_operations);
+        _order = new CallReturnList(_operations);
         _cache = new SearchCache(limits.MaxMemoryBytes);
         _placedBits = new ulong[(_operations.Length + 63) / 64];
         _observersLeft = new int[problem.Values + 1];
         foreach (RequiredOperation operation in _operations)
         {
-            if (operation.Requirement == KeyRequirement.Value)
+            if (operation.Requirement == RequiredKeyState.Value)
             {
                 _observersLeft[operation.RequiredValue]++;
             }
@@ -79,7 +79,7 @@ internal sealed class LinearizationSearch
     public long Steps { get; private set; }
 
     /// <summary>The longest order found: the linearized operations, and the candidates that did not fit next.</summary>
-    public DeadEnd Furthest { get; private set; } = new(0, [], default, [], []);
+    public SearchDeadEnd Furthest { get; private set; } = new(0, [], default, [], []);
 
     public SearchOutcome Run()
     {
@@ -128,7 +128,7 @@ internal sealed class LinearizationSearch
     {
         for (int i = _order.First; i >= 0; i = _order.After(i))
         {
-            if (_operations[i].Effect == KeyEffect.None && TryApply(i, _state, out SearchState after) && MayBeForced(_operations[i], after))
+            if (_operations[i].Effect == KeyWriteEffect.None && TryApply(i, _state, out SearchState after) && MayBeForced(_operations[i], after))
             {
                 Place(i, 0, after, _use, isForced: true);
                 return true;
@@ -142,10 +142,10 @@ internal sealed class LinearizationSearch
     /// read forces all later writes to have a revision above its own, so the search may also have to try the read after some of those writes. That is necessary
     /// only if the read could still match there. A read that saw a value could not, and no read could after a write with a known revision. So alternatives
     /// matter only if there is a put with an unknown revision (the key may be deleted and recreated, or the reverse) or, for
-    /// <see cref="KeyRequirement.NotRevision"/>, any write with an unknown revision.</summary>
+    /// <see cref="RequiredKeyState.NotRevision"/>, any write with an unknown revision.</summary>
     private bool MayBeForced(in RequiredOperation placed, in SearchState after) =>
-        after == _state || placed.Revision < 0 || placed.Requirement is KeyRequirement.Value
-            || (placed.Requirement is KeyRequirement.Absent or KeyRequirement.Present && !_problem.HasPutOfUnknownRevision);
+        after == _state || placed.Revision < 0 || placed.Requirement is RequiredKeyState.Value
+            || (placed.Requirement is RequiredKeyState.Absent or RequiredKeyState.Present && !_problem.HasPutOfUnknownRevision);
 
     /// <summary>Linearizes the next candidate, alone or after optional writes.</summary>
     private bool TryPlaceNext(int resumeAt, int resumeChain)
@@ -181,13 +181,13 @@ internal sealed class LinearizationSearch
         ref readonly RequiredOperation placed = ref _operations[operation];
         return placed.Requirement switch
         {
-            KeyRequirement.Any => true,
-            KeyRequirement.Absent => state.Value == SearchState.Absent,
-            KeyRequirement.Present => state.Value != SearchState.Absent,
-            KeyRequirement.Value => state.Value == placed.RequiredValue,
-            KeyRequirement.NotRevision => state.Value != placed.RequiredValue,
+            RequiredKeyState.Any => true,
+            RequiredKeyState.Absent => state.Value == SearchState.Absent,
+            RequiredKeyState.Present => state.Value != SearchState.Absent,
+            RequiredKeyState.Value => state.Value == placed.RequiredValue,
+            RequiredKeyState.NotRevision => state.Value != placed.RequiredValue,
             // No known write has this revision, so it may belong to a write whose revision is unknown.
-            KeyRequirement.Revision => state.Value != SearchState.Absent && _problem.RevisionOf(state.Value) < 0
+            RequiredKeyState.Revision => state.Value != SearchState.Absent && _problem.RevisionOf(state.Value) < 0
                 && (state.IsBound ? placed.Event.SeenRevision == state.MinRevision : placed.Event.SeenRevision >= state.MinRevision),
             _ => throw new ArgumentOutOfRangeException(nameof(operation), placed.Requirement, null),
         };
@@ -202,24 +202,24 @@ internal sealed class LinearizationSearch
         }
 
         ref readonly RequiredOperation placed = ref _operations[operation];
-        if (placed.Requirement == KeyRequirement.Revision)
+        if (placed.Requirement == RequiredKeyState.Revision)
         {
             state = state with { MinRevision = placed.Event.SeenRevision, IsBound = true };
         }
 
         long nextRevision = _knownNext < _problem.Known.Length ? _operations[_problem.Known[_knownNext]].Revision : long.MaxValue;
-        if (placed.Effect == KeyEffect.None)
+        if (placed.Effect == KeyWriteEffect.None)
         {
             after = state with { CompletedAt = Math.Max(state.CompletedAt, placed.Revision) };
             return placed.Revision < 0 || (placed.Revision >= state.MinRevision && placed.Revision < nextRevision);
         }
 
-        if (placed.Effect == KeyEffect.Delete && state.Value == SearchState.Absent && placed.Revision < 0)
+        if (placed.Effect == KeyWriteEffect.Delete && state.Value == SearchState.Absent && placed.Revision < 0)
         {
             return true;
         }
 
-        if (!MayEnd(state, seenByItself: placed.Requirement == KeyRequirement.Value)
+        if (!MayEnd(state, seenByItself: placed.Requirement == RequiredKeyState.Value)
             || (placed.Revision >= 0 && (placed.Revision <= state.MinRevision || _problem.Known[_knownNext] != operation)))
         {
             return false;
@@ -268,7 +268,7 @@ internal sealed class LinearizationSearch
         KeyEvent? write;
         if (link is OptionalWriteChoice.ConditionalDelete or OptionalWriteChoice.ConditionalPut)
         {
-            KeyEffect effect = link == OptionalWriteChoice.ConditionalPut ? KeyEffect.Write : KeyEffect.Delete;
+            KeyWriteEffect effect = link == OptionalWriteChoice.ConditionalPut ? KeyWriteEffect.Write : KeyWriteEffect.Delete;
             write = _problem.Conditional.TryGetValue(state.Value, out KeyEvent[]? list) ? Array.Find(list, entry => entry.Effect == effect) : null;
         }
         else
@@ -293,7 +293,7 @@ internal sealed class LinearizationSearch
         }
 
         long nextRevision = _knownNext < _problem.Known.Length ? _operations[_problem.Known[_knownNext]].Revision : long.MaxValue;
-        int value = write.Effect == KeyEffect.Write ? SearchState.Unseen : SearchState.Absent;
+        int value = write.Effect == KeyWriteEffect.Write ? SearchState.Unseen : SearchState.Absent;
         return TryWrite(state, value, -1, write.Floor.Revision, nextRevision, out state);
     }
 
@@ -306,8 +306,8 @@ internal sealed class LinearizationSearch
         _order.Lift(operation);
         _placedBits[operation >> 6] |= 1UL << (operation & 63);
         _last = Math.Max(_last, operation);
-        _knownNext += placed.Effect != KeyEffect.None && placed.Revision >= 0 ? 1 : 0;
-        if (placed.Requirement == KeyRequirement.Value)
+        _knownNext += placed.Effect != KeyWriteEffect.None && placed.Revision >= 0 ? 1 : 0;
+        if (placed.Requirement == RequiredKeyState.Value)
         {
             _observersLeft[placed.RequiredValue]--;
         }
@@ -324,7 +324,7 @@ internal sealed class LinearizationSearch
             _last = frame.Last;
             _order.Unlift(frame.Operation);
             _placedBits[frame.Operation >> 6] &= ~(1UL << (frame.Operation & 63));
-            if (_operations[frame.Operation].Requirement == KeyRequirement.Value)
+            if (_operations[frame.Operation].Requirement == RequiredKeyState.Value)
             {
                 _observersLeft[_operations[frame.Operation].RequiredValue]++;
             }
@@ -345,7 +345,7 @@ internal sealed class LinearizationSearch
     private void NoteDeadEnd()
     {
         // Dead ends are recorded only for histories short enough to read. In a long history, recording would cost more than the search.
-        if (_operations.Length > DeadEnd.MaxOperations || (_frames.Count <= Furthest.Depth && Furthest.Next.Count > 0))
+        if (_operations.Length > SearchDeadEnd.MaxOperations || (_frames.Count <= Furthest.Depth && Furthest.Next.Count > 0))
         {
             return;
         }
@@ -356,15 +356,15 @@ internal sealed class LinearizationSearch
             next.Add(_operations[i].Event);
         }
 
-        IReadOnlyList<KeyEvent> placed = _operations.Length <= DeadEnd.MaxOrder
+        IReadOnlyList<KeyEvent> placed = _operations.Length <= SearchDeadEnd.MaxOrder
             ? [.. _frames.Reverse().Select(frame => _operations[frame.Operation].Event)] : [];
         int value = _state.Value;
         KeyEvent[] awaited = [.. Enumerable.Range(0, _operations.Length)
-            .Where(i => (_placedBits[i >> 6] & (1UL << (i & 63))) == 0 && value > 0 && _operations[i].Requirement == KeyRequirement.Value
+            .Where(i => (_placedBits[i >> 6] & (1UL << (i & 63))) == 0 && value > 0 && _operations[i].Requirement == RequiredKeyState.Value
             && _operations[i].RequiredValue == value)
             .Select(i => _operations[i].Event)
             .Except(next)];
-        Furthest = new DeadEnd(_frames.Count, placed, _state, next, awaited);
+        Furthest = new SearchDeadEnd(_frames.Count, placed, _state, next, awaited);
     }
 
     /// <summary>A linearized operation, and the state before it.</summary>
@@ -377,7 +377,8 @@ internal sealed class LinearizationSearch
 /// <param name="State">The key's state after those operations.</param>
 /// <param name="Next">The operations that real time allows next. None of them matches the state.</param>
 /// <param name="Awaited">The later operations that must still observe the key's current value.</param>
-internal sealed record DeadEnd(int Depth, IReadOnlyList<KeyEvent> Placed, SearchState State, IReadOnlyList<KeyEvent> Next, IReadOnlyList<KeyEvent> Awaited)
+internal sealed record SearchDeadEnd(
+    int Depth, IReadOnlyList<KeyEvent> Placed, SearchState State, IReadOnlyList<KeyEvent> Next, IReadOnlyList<KeyEvent> Awaited)
 {
     /// <summary>The order at a dead end is described only for histories with at most this many operations.</summary>
     public const int MaxOrder = 64;

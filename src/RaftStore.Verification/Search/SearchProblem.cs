@@ -7,12 +7,14 @@ namespace RaftStore.Verification.Search;
 /// <param name="From">The earliest time the operation can take effect: its own send time, or the send time of the write that it observed.</param>
 /// <param name="To">The latest time the operation can take effect: its response, or the first response that shows its effect.</param>
 /// <param name="Requirement">What the operation requires of the key's state before it takes effect.</param>
-/// <param name="RequiredValue">For <see cref="KeyRequirement.Value"/> and <see cref="KeyRequirement.NotRevision"/>: the number of the value, from 1.</param>
+/// <param name="RequiredValue">For <see cref="RequiredKeyState.Value"/> and <see cref="RequiredKeyState.NotRevision"/>: the number of the value, from
+/// 1.</param>
 /// <param name="Writes">The number that identifies the written value; 0 for a deletion and for an operation without effect.</param>
 /// <param name="Revision">The revision that a write created, or the revision in the response to any other operation; -1 if unknown.</param>
-internal readonly record struct RequiredOperation(KeyEvent Event, long From, long To, KeyRequirement Requirement, int RequiredValue, int Writes, long Revision)
+internal readonly record struct RequiredOperation(
+    KeyEvent Event, long From, long To, RequiredKeyState Requirement, int RequiredValue, int Writes, long Revision)
 {
-    public KeyEffect Effect => Event.Effect;
+    public KeyWriteEffect Effect => Event.Effect;
 }
 
 /// <summary>A write that may take effect once, at any time after it was sent, or never.</summary>
@@ -30,9 +32,9 @@ internal enum OptionalWriteKind
 /// an ordinary operation that ends when the value was first seen. A write that nobody saw is optional. Take any valid order in which an optional write u takes
 /// effect. If the next operation is an unconditional write, it overwrites u, and the order is also valid without u. So u is needed only if the very next
 /// operation depends on u's effect. Nobody saw an optional put's value, so the next operation can learn only that the key exists or has changed. Such an
-/// operation requires <see cref="KeyRequirement.Present"/>, <see cref="KeyRequirement.NotRevision"/>, or a revision that no known write has. An optional put is
-/// kept only if one of these operations ends after the put was sent. Likewise, a deletion is needed only before an operation that found the key absent or
-/// changed, or before a needed optional put-if-absent.</para>
+/// operation requires <see cref="RequiredKeyState.Present"/>, <see cref="RequiredKeyState.NotRevision"/>, or a revision that no known write has. An optional
+/// put is kept only if one of these operations ends after the put was sent. Likewise, a deletion is needed only before an operation that found the key absent
+/// or changed, or before a needed optional put-if-absent.</para>
 /// <para><b>Optional writes of one kind are interchangeable</b>: every deletion removes the key, and every unseen put writes an unseen value. So writes of one
 /// kind differ only in their send times. Any valid order stays valid if these writes are used in send order. So each kind is a queue that is consumed in order,
 /// and a search position only stores how many writes were used. A write conditional on a revision can take effect only while the key is at that revision. The
@@ -52,9 +54,9 @@ internal sealed class SearchProblem
         Conditional = conditional;
         Pruned = pruned;
         HasOptional = conditional.Count > 0 || Array.Exists(optional, queue => queue.Length > 0);
-        HasPutOfUnknownRevision = Array.Exists(operations, placed => placed is { Effect: KeyEffect.Write, Revision: < 0 })
-            || Array.Exists(optional, queue => Array.Exists(queue, entry => entry.Effect == KeyEffect.Write))
-            || conditional.Values.Any(list => Array.Exists(list, entry => entry.Effect == KeyEffect.Write));
+        HasPutOfUnknownRevision = Array.Exists(operations, placed => placed is { Effect: KeyWriteEffect.Write, Revision: < 0 })
+            || Array.Exists(optional, queue => Array.Exists(queue, entry => entry.Effect == KeyWriteEffect.Write))
+            || conditional.Values.Any(list => Array.Exists(list, entry => entry.Effect == KeyWriteEffect.Write));
     }
 
     /// <summary>The operations that must be linearized, ordered by <see cref="RequiredOperation.From"/>.</summary>
@@ -92,7 +94,7 @@ internal sealed class SearchProblem
         List<KeyEvent> certain = [.. events.Where(entry => entry.IsCertain || (entry.Written is not null && facts.HasSeen(entry.Written)))];
         List<KeyEvent> uncertain = [.. events.Where(entry => !entry.IsCertain && (entry.Written is null || !facts.HasSeen(entry.Written)))];
         Dictionary<string, int> numbers = new(StringComparer.Ordinal);
-        foreach (KeyEvent write in certain.Where(entry => entry.Effect == KeyEffect.Write))
+        foreach (KeyEvent write in certain.Where(entry => entry.Effect == KeyWriteEffect.Write))
         {
             numbers.Add(write.Written!, numbers.Count + 1);
         }
@@ -112,7 +114,7 @@ internal sealed class SearchProblem
             revisions[one.Writes] = one.Revision;
         }
 
-        int[] known = [.. Enumerable.Range(0, placed.Length).Where(i => placed[i].Effect != KeyEffect.None && placed[i].Revision >= 0)
+        int[] known = [.. Enumerable.Range(0, placed.Length).Where(i => placed[i].Effect != KeyWriteEffect.None && placed[i].Revision >= 0)
             .OrderBy(i => placed[i].Revision)];
         Sift(placed, uncertain, facts, numbers, out KeyEvent[][] optional, out Dictionary<int, KeyEvent[]> conditional);
         int kept = optional.Sum(queue => queue.Length) + conditional.Values.Sum(list => list.Length);
@@ -121,17 +123,17 @@ internal sealed class SearchProblem
 
     private static RequiredOperation Place(KeyObservations facts, KeyEvent entry, Dictionary<string, int> numbers)
     {
-        KeyRequirement need = entry.Requirement;
+        RequiredKeyState need = entry.Requirement;
         string? value = entry.Seen;
-        if (need is KeyRequirement.Revision or KeyRequirement.NotRevision)
+        if (need is RequiredKeyState.Revision or RequiredKeyState.NotRevision)
         {
             value = facts.ValueOf(entry.SeenRevision);
-            need = need == KeyRequirement.Revision ? (value is null ? KeyRequirement.Revision : KeyRequirement.Value) : value is null
-                ? KeyRequirement.Any : KeyRequirement.NotRevision;
+            need = need == RequiredKeyState.Revision ? (value is null ? RequiredKeyState.Revision : RequiredKeyState.Value) : value is null
+                ? RequiredKeyState.Any : RequiredKeyState.NotRevision;
         }
 
         int number = value is null ? 0 : numbers[value];
-        long revision = entry.Effect == KeyEffect.None ? entry.Revision : facts.RevisionOf(entry);
+        long revision = entry.Effect == KeyWriteEffect.None ? entry.Revision : facts.RevisionOf(entry);
         long from = entry.From;
         if (entry.IsPast)
         {
@@ -139,7 +141,7 @@ internal sealed class SearchProblem
             from = facts.NewestUpTo(entry.Revision)?.Event.From ?? long.MinValue;
         }
 
-        if (need == KeyRequirement.Value)
+        if (need == RequiredKeyState.Value)
         {
             from = Math.Max(from, facts.WriterOf(value!).From);
         }
@@ -158,7 +160,7 @@ internal sealed class SearchProblem
 
         foreach (RequiredOperation one in placed)
         {
-            if (one.Requirement == KeyRequirement.Value)
+            if (one.Requirement == RequiredKeyState.Value)
             {
                 ends[one.RequiredValue] = Math.Min(ends[one.RequiredValue], one.To);
             }
@@ -177,29 +179,29 @@ internal sealed class SearchProblem
         out KeyEvent[][] optional, out Dictionary<int, KeyEvent[]> conditional)
     {
         long presenceUntil =
-            placed.Where(one => one.Requirement is KeyRequirement.Present or KeyRequirement.NotRevision or KeyRequirement.Revision).Select(one => one.To)
+            placed.Where(one => one.Requirement is RequiredKeyState.Present or RequiredKeyState.NotRevision or RequiredKeyState.Revision).Select(one => one.To)
             .DefaultIfEmpty(long.MinValue).Max();
         long absenceUntil =
-            placed.Where(one => one.Requirement is KeyRequirement.Absent or KeyRequirement.NotRevision).Select(one => one.To)
+            placed.Where(one => one.Requirement is RequiredKeyState.Absent or RequiredKeyState.NotRevision).Select(one => one.To)
                 .DefaultIfEmpty(long.MinValue).Max();
         bool hasPutIfAbsent =
-            uncertain.Exists(entry => entry is { Effect: KeyEffect.Write, Requirement: KeyRequirement.Absent } && entry.From <= presenceUntil);
+            uncertain.Exists(entry => entry is { Effect: KeyWriteEffect.Write, Requirement: RequiredKeyState.Absent } && entry.From <= presenceUntil);
         absenceUntil = hasPutIfAbsent ? Math.Max(absenceUntil, presenceUntil) : absenceUntil;
 
-        List<KeyEvent> needed = [.. uncertain.Where(entry => entry.From <= (entry.Effect == KeyEffect.Write ? presenceUntil : absenceUntil))
+        List<KeyEvent> needed = [.. uncertain.Where(entry => entry.From <= (entry.Effect == KeyWriteEffect.Write ? presenceUntil : absenceUntil))
             .OrderBy(entry => entry.From)];
         optional =
         [
             // If no known write created the revision in a deletion's condition, the deletion may have matched an unobserved put. Here the deletion counts as
             // unconditional, which can only make the check more lenient.
-            [.. needed.Where(entry => entry is { Effect: KeyEffect.Delete }
-                && (entry.Requirement != KeyRequirement.Revision || facts.ValueOf(entry.SeenRevision) is null))],
-            [.. needed.Where(entry => entry is { Effect: KeyEffect.Write, Requirement: KeyRequirement.Any })],
-            [.. needed.Where(entry => entry is { Effect: KeyEffect.Write, Requirement: KeyRequirement.Absent })],
-            [.. needed.Where(entry => entry is { Effect: KeyEffect.Write, Requirement: KeyRequirement.Present })],
+            [.. needed.Where(entry => entry is { Effect: KeyWriteEffect.Delete }
+                && (entry.Requirement != RequiredKeyState.Revision || facts.ValueOf(entry.SeenRevision) is null))],
+            [.. needed.Where(entry => entry is { Effect: KeyWriteEffect.Write, Requirement: RequiredKeyState.Any })],
+            [.. needed.Where(entry => entry is { Effect: KeyWriteEffect.Write, Requirement: RequiredKeyState.Absent })],
+            [.. needed.Where(entry => entry is { Effect: KeyWriteEffect.Write, Requirement: RequiredKeyState.Present })],
         ];
         conditional = needed
-            .Where(entry => entry.Requirement == KeyRequirement.Revision)
+            .Where(entry => entry.Requirement == RequiredKeyState.Revision)
             .Select(entry => (Entry: entry, Value: facts.ValueOf(entry.SeenRevision)))
             .Where(pair => pair.Value is not null && numbers.ContainsKey(pair.Value))
             .GroupBy(pair => numbers[pair.Value!], pair => pair.Entry)

@@ -36,7 +36,7 @@ internal sealed class BenchRun(BenchOptions options, TextWriter progress, Cancel
         var stats = new BenchStats(from: 0, until: long.MaxValue);
         using var abort = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         int count = (int)Math.Min(PreloadClients, options.Keys);
-        var keys = new KeySequence(0, options.Keys);
+        var keys = new KeyNumberAllocator(0, options.Keys);
         Task clients = RunClientsAsync(options with { Workload = BenchWorkload.Put }, count, keys, stats, until: long.MaxValue, abort.Token);
         while (await Task.WhenAny(clients, Task.Delay(ProgressPeriod, CancellationToken.None)) != clients)
         {
@@ -62,7 +62,7 @@ internal sealed class BenchRun(BenchOptions options, TextWriter progress, Cancel
         var stats = new BenchStats(from, until);
         using var abort = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         abort.CancelAfter(options.Warmup + options.Duration + GracePeriod);
-        Task clients = RunClientsAsync(options, count, options.Keys == 0 ? KeySequence.Unused() : null, stats, until, abort.Token);
+        Task clients = RunClientsAsync(options, count, options.Keys == 0 ? KeyNumberAllocator.Unused() : null, stats, until, abort.Token);
 
         await ShowProgressAsync(from, stats, count, "warm-up");
         (TimeSpan?[] serversBefore, TimeSpan generatorBefore) = SampleCpu();
@@ -81,7 +81,8 @@ internal sealed class BenchRun(BenchOptions options, TextWriter progress, Cancel
 
     /// <param name="until">The <see cref="Stopwatch"/> time after which no request is sent.</param>
     /// <param name="abort">Also cancels outstanding requests.</param>
-    private static async Task RunClientsAsync(BenchOptions options, int count, KeySequence? sequence, BenchStats stats, long until, CancellationToken abort)
+    private static async Task RunClientsAsync(
+        BenchOptions options, int count, KeyNumberAllocator? sequence, BenchStats stats, long until, CancellationToken abort)
     {
         BenchConnection[] connections = BenchConnection.Create(options, count);
         try

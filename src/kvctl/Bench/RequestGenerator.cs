@@ -11,14 +11,14 @@ internal sealed class RequestGenerator
     public const string KeyPrefix = "bench/";
 
     private readonly BenchOptions _options;
-    private readonly KeySequence? _sequence;
+    private readonly KeyNumberAllocator? _sequence;
     private readonly Random _random;
     private readonly byte[] _value;
     private long? _pendingKey;
 
     /// <param name="client">The client's number, so that clients with the same seed send different requests.</param>
     /// <param name="sequence">The keys to write once each; null chooses keys at random.</param>
-    public RequestGenerator(BenchOptions options, int client, KeySequence? sequence)
+    public RequestGenerator(BenchOptions options, int client, KeyNumberAllocator? sequence)
     {
         _options = options;
         _sequence = sequence;
@@ -47,13 +47,13 @@ internal sealed class RequestGenerator
 }
 
 /// <summary>Assigns each key number from <paramref name="first"/> to <paramref name="end"/> (exclusive) to exactly one client. Thread-safe.</summary>
-internal sealed class KeySequence(long first, long end)
+internal sealed class KeyNumberAllocator(long first, long end)
 {
     private long _next = first;
 
     /// <summary> Key numbers that no earlier run used. The first number is the Unix time in milliseconds, multiplied by 100,000. A run would have to exceed 100
     /// million writes per second to reach the numbers of a later run. The numbers fit in 18 digits until the year 2286. </summary>
-    public static KeySequence Unused() => new(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() * 100_000, long.MaxValue);
+    public static KeyNumberAllocator Unused() => new(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() * 100_000, long.MaxValue);
 
     /// <summary>The next number; null if there are no more.</summary>
     public long? Take() => Interlocked.Increment(ref _next) - 1 is var taken && taken < end ? taken : null;

@@ -53,7 +53,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         CoordinationCheck coordination = new(options, load);
         CheckWorker[] workers = [.. Enumerable.Range(1, options.Clients).Select(number => new CheckWorker(options, load, number))];
         using FaultDriver faults = new(options, connections, session.Client, _clock, session.Io.Error);
-        using WatchCheck watch = new(session.Client, options.Prefix);
+        using WatchEventChecker watch = new(session.Client, options.Prefix);
         await watch.BeginAsync(cancellationToken);
         long durationUs = await DriveAsync(load, workers, coordination, faults, cancellationToken);
 

@@ -214,8 +214,9 @@ internal sealed class NodeConnection : IDisposable
             throw new JsonException("Items are missing.");
         }
 
-        ReadItem[] items =
-            [.. page.Items.Select(item => new ReadItem(Encoding.UTF8.GetString(item.Key.Span), Encoding.UTF8.GetString(item.Value.Span), item.ModRevision))];
+        RangeReadItem[] items =
+            [.. page.Items.Select(item =>
+                new RangeReadItem(Encoding.UTF8.GetString(item.Key.Span), Encoding.UTF8.GetString(item.Value.Span), item.ModRevision))];
 
         // A truncated page covers the range only up to its last key.
         string? end = page.More && items.Length > 0 ? items[^1].Key + "\0" : operation.End;

@@ -94,9 +94,9 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
     public async Task<List<ComparedKey>> CompareAsync(ChangeFeed feed, CancellationToken cancellationToken)
     {
         await CatchUpAsync(feed, cancellationToken);
-        IAsyncEnumerable<ComparedKey> differences = StoreListing.CompareAsync(
-            StoreListing.ListAsync(source, range, keysOnly: false, cancellationToken),
-            StoreListing.ListAsync(target, range, keysOnly: false, cancellationToken),
+        IAsyncEnumerable<ComparedKey> differences = StoreKeyComparison.CompareAsync(
+            StoreKeyComparison.ListAsync(source, range, keysOnly: false, cancellationToken),
+            StoreKeyComparison.ListAsync(target, range, keysOnly: false, cancellationToken),
             cancellationToken);
         List<ComparedKey> different = await differences.Take(MaxDifferences).ToListAsync(cancellationToken);
         for (int i = 0; i < MaxComparisons && different.Count > 0; i++)
@@ -136,7 +136,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
             done += some.Count;
             await WriteAsync(items.ConvertAll(item => new Event { Kv = item }), cancellationToken);
             Interlocked.Add(ref _copied, items.Count);
-            batchKeys = (int)Math.Clamp(some.Count * (long)StoreListing.PageBytes / (1 + items.Sum(item => (long)item.Value.Length)), 1, MaxBatchKeys);
+            batchKeys = (int)Math.Clamp(some.Count * (long)StoreKeyComparison.PageBytes / (1 + items.Sum(item => (long)item.Value.Length)), 1, MaxBatchKeys);
         }
     }
 
@@ -167,7 +167,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
     private async Task<List<KeyValue>> ListAsync(EtcdClient store, CancellationToken cancellationToken)
     {
         List<KeyValue> keys = [];
-        await foreach (KeyValue key in StoreListing.ListAsync(store, range, keysOnly: true, cancellationToken))
+        await foreach (KeyValue key in StoreKeyComparison.ListAsync(store, range, keysOnly: true, cancellationToken))
         {
             keys.Add(key);
         }
@@ -209,7 +209,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
         foreach (Event change in changes)
         {
             KeyValue item = change.Kv!;
-            if (batch.Count > 0 && (bytes + item.Value.Length > StoreListing.PageBytes || !order.Allows(item.Key)))
+            if (batch.Count > 0 && (bytes + item.Value.Length > StoreKeyComparison.PageBytes || !order.Allows(item.Key)))
             {
                 await SendAsync(batch, cancellationToken);
                 order = new CreationOrderGuard();

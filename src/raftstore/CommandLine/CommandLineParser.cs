@@ -35,7 +35,7 @@ internal sealed class CommandLineParser
             + "environment, which overrides the file. A DURATION is a whole number with ms, s, m or h. Exit codes: 0 stopped normally, 2 bad setting or port "
             + "in use, 3 data directory refused, 4 a write to disk failed, 5 out of memory or a broken invariant. If a majority of a cluster is lost for "
             + "good, see raftstore recover --help.");
-        foreach (Flag flag in FlagSet.All)
+        foreach (FlagDefinition flag in FlagSet.All)
         {
             _options.Add(flag.IsSwitch
                 ? new Option<bool>("--" + flag.Name) { Description = flag.Help }

@@ -38,7 +38,7 @@ public sealed class RequestGeneratorTests
     [Fact]
     public void Next_Sequence_RepeatsAKeyUntilItIsAcknowledgedAndThenEnds()
     {
-        var source = new RequestGenerator(Options(), client: 0, new KeySequence(5, 7));
+        var source = new RequestGenerator(Options(), client: 0, new KeyNumberAllocator(5, 7));
 
         Assert.Equal([$"bench/{5:D18}", $"bench/{5:D18}"], Keys(source, 2));
         source.Acknowledge();
@@ -60,7 +60,7 @@ public sealed class RequestGeneratorTests
 
     [Fact]
     public void UnusedSequence_FirstNumber_Has18Digits() =>
-        Assert.InRange(KeySequence.Unused().Take()!.Value, 100_000_000_000_000_000, 999_999_999_999_999_999);
+        Assert.InRange(KeyNumberAllocator.Unused().Take()!.Value, 100_000_000_000_000_000, 999_999_999_999_999_999);
 
     private static string[] Keys(RequestGenerator source, int count) => [.. Enumerable.Range(0, count).Select(_ => source.Next()!.Value.Key)];
 

@@ -68,7 +68,7 @@ public sealed class NodeConnectionTests
                 + """{"key":"Y2hlY2svYg==","value":"dg==","createRevision":2,"modRevision":2,"version":1}]}""",
             "RaftStore-Revision: 7"), List);
         Assert.Equal((OperationOutcome.Ok, 7L, "check/b\0"), (list.Outcome, list.Revision, list.End));
-        Assert.Equal([new ReadItem("check/b", "v", 2)], list.Items);
+        Assert.Equal([new RangeReadItem("check/b", "v", 2)], list.Items);
     }
 
     [Theory]

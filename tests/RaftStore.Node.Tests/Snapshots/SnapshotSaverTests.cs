@@ -36,7 +36,7 @@ public sealed class SnapshotSaverTests
             },
         };
 
-        Assert.NotNull(saver.Save(new SaveSnapshotJob(reader, metadata, new SnapshotSpace(0, 0)), nowMs));
+        Assert.NotNull(saver.Save(new SaveSnapshotJob(reader, metadata, new SnapshotSpaceEstimator(0, 0)), nowMs));
 
         Assert.InRange(nowMs, 1900, 2100);
         Assert.InRange(waits, 10, 50);

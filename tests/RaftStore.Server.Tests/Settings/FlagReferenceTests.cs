@@ -31,7 +31,7 @@ public sealed class FlagReferenceTests
         Assert.Equal(page, File.ReadAllText(PagePath()));
     }
 
-    private static string Describe(Flag flag)
+    private static string Describe(FlagDefinition flag)
     {
         string?[] facts =
         [

@@ -275,7 +275,7 @@ public sealed class SettingsLoaderTests : IDisposable
         Assert.Null(SettingSources.Load(["--help"], new Hashtable(), Missing, output));
 
         string help = output.ToString();
-        foreach (Flag flag in FlagSet.All)
+        foreach (FlagDefinition flag in FlagSet.All)
         {
             Assert.Contains("--" + flag.Name + (flag.IsSwitch ? "" : $" <{flag.Placeholder}>"), help, StringComparison.Ordinal);
             Assert.Contains(flag.Help, help, StringComparison.Ordinal);

@@ -36,7 +36,7 @@ public sealed class OtlpTracingTests
         Assert.Contains("no effect on an embedded server", Assert.Throws<SettingsException>(options.ToSettings).Message, StringComparison.Ordinal);
     }
 
-    private static OtlpTracing.Collector? Find(string? flag, string variables)
+    private static OtlpTracing.CollectorEndpoint? Find(string? flag, string variables)
     {
         FlagSet flags = new();
         Assert.True(flag is null || flags.TrySet("otlp-endpoint", flag, "--otlp-endpoint"));

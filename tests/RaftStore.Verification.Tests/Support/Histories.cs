@@ -60,7 +60,7 @@ internal static class Histories
     public static Operation DeleteUnknown(int client, string key, long from, Precondition condition = default) =>
         Delete(client, key, from, long.MaxValue, deleted: false, -1, condition) with { Outcome = OperationOutcome.Unknown };
 
-    public static Operation Range(int client, string start, string? end, long from, long to, long revision, params ReadItem[] items) => new()
+    public static Operation Range(int client, string start, string? end, long from, long to, long revision, params RangeReadItem[] items) => new()
     {
         Client = client,
         Kind = OperationKind.Range,
@@ -86,7 +86,7 @@ internal static class Histories
         Outcome = OperationOutcome.Ok,
     };
 
-    public static ReadItem Item(string key, string value, long modRevision = -1) => new(key, value, modRevision);
+    public static RangeReadItem Item(string key, string value, long modRevision = -1) => new(key, value, modRevision);
 
     public static CheckResult Check(params Operation[] history) => LinearizabilityChecker.Check(history);
 

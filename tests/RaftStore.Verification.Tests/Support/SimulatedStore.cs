@@ -134,7 +134,7 @@ internal sealed class SimulatedStore(SimulatedLoad load, Random random)
     private Operation ApplyRange(Operation request) => request with
     {
         AtRevision = request.AtRevision >= 0 ? _revision : -1,
-        Items = [.. _content.Where(pair => request.Covers(pair.Key)).Select(pair => new ReadItem(pair.Key, pair.Value.Value, pair.Value.Revision))],
+        Items = [.. _content.Where(pair => request.Covers(pair.Key)).Select(pair => new RangeReadItem(pair.Key, pair.Value.Value, pair.Value.Revision))],
     };
 
     private Operation Told(Operation request, long revision) => load.TellsRevisions ? request with { Revision = revision } : request;

@@ -86,7 +86,7 @@ internal sealed class ChangedKeys(int expectedPuts)
 
         foreach ((KeyRange range, BranchNode branch) in _deletes)
         {
-            for (int i = ~puts.BinarySearch(new RangeStart(range)); i < puts.Length && range.Contains(puts[i].Key.Span); i++)
+            for (int i = ~puts.BinarySearch(new RangeStartComparable(range)); i < puts.Length && range.Contains(puts[i].Key.Span); i++)
             {
                 if (!branch.Excludes(puts[i].Branch))
                 {
@@ -99,7 +99,7 @@ internal sealed class ChangedKeys(int expectedPuts)
     }
 
     /// <summary>A binary search target that finds the first key at or after the range's start.</summary>
-    private readonly struct RangeStart(KeyRange range) : IComparable<(ReadOnlyMemory<byte> Key, BranchNode Branch)>
+    private readonly struct RangeStartComparable(KeyRange range) : IComparable<(ReadOnlyMemory<byte> Key, BranchNode Branch)>
     {
         public int CompareTo((ReadOnlyMemory<byte> Key, BranchNode Branch) other) => range.Start.Span.SequenceCompareTo(other.Key.Span) > 0 ? 1 : -1;
     }

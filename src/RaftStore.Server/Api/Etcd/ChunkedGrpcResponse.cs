@@ -38,7 +38,7 @@ internal sealed class ChunkedGrpcResponse
         chunk.Advance(PrefixBytes);
         foreach ((ReadOnlyMemory<byte> bytes, DeferredItems? items, int field) in message._parts)
         {
-            if (bytes.Length > ResponseMemory.ChunkBytes)
+            if (bytes.Length > ResponseMemoryLimiter.ChunkBytes)
             {
                 await FlushAsync(context, chunk);
                 await WriteAsync(context, bytes);
@@ -46,7 +46,7 @@ internal sealed class ChunkedGrpcResponse
             }
 
             chunk.Write(bytes.Span);
-            while (items?.WriteChunk(chunk, field) == false || chunk.WrittenCount >= ResponseMemory.ChunkBytes)
+            while (items?.WriteChunk(chunk, field) == false || chunk.WrittenCount >= ResponseMemoryLimiter.ChunkBytes)
             {
                 await FlushAsync(context, chunk);
             }
@@ -66,7 +66,7 @@ internal sealed class ChunkedGrpcResponse
         // Write up to twice the chunk size at once: a chunk ends with a whole item, so it usually exceeds ChunkBytes a little.
         for (int length; !bytes.IsEmpty; bytes = bytes[length..])
         {
-            length = Math.Min(bytes.Length, 2 * ResponseMemory.ChunkBytes);
+            length = Math.Min(bytes.Length, 2 * ResponseMemoryLimiter.ChunkBytes);
             FlushResult flushed = await context.Response.BodyWriter.WriteAsync(bytes[..length], context.RequestAborted);
             if (flushed.IsCompleted)
             {

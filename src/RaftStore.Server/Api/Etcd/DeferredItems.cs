@@ -71,14 +71,14 @@ internal sealed class DeferredItems : List<KeyValue>
     /// <summary>Enumerates the items, copying each one out of the store.</summary>
     public IEnumerable<KeyValue> Items() => _cursor.Items().Select(item => item.ToMessage());
 
-    /// <summary>Encodes the next chunk of items as a repeated field. A chunk has about <see cref="ResponseMemory.ChunkBytes"/> bytes.</summary>
+    /// <summary>Encodes the next chunk of items as a repeated field. A chunk has about <see cref="ResponseMemoryLimiter.ChunkBytes"/> bytes.</summary>
     /// <returns>True if the last item has been written.</returns>
     public bool WriteChunk(IBufferWriter<byte> target, int field)
     {
         int written = 0;
         return _cursor.Visit((in KvItemSpan item) =>
         {
-            if (written >= ResponseMemory.ChunkBytes)
+            if (written >= ResponseMemoryLimiter.ChunkBytes)
             {
                 return false;
             }

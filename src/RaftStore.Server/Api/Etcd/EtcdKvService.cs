@@ -61,7 +61,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store)
         (List<KeyValue> chunk, long bytes) = ([], 0);
         foreach (KvItem item in cursor.Items())
         {
-            if (bytes >= ResponseMemory.ChunkBytes)
+            if (bytes >= ResponseMemoryLimiter.ChunkBytes)
             {
                 await responses.WriteAsync(new RangeStreamResponse { RangeResponse = new RangeResponse { Kvs = chunk } }, call.Cancelled);
                 (chunk, bytes) = (store.MayStillRead(call.Service, query.Range) ? [] : throw new AccessDeniedException(isAuthenticated: true), 0);

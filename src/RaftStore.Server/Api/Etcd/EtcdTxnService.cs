@@ -13,7 +13,7 @@ internal sealed class EtcdTxnService(NodeService node, KvService store)
     /// <summary>Executes a transaction.</summary>
     public async Task<TxnResponse> TxnAsync(EtcdCall call, TxnRequest request)
     {
-        int parts = TxnRules.Check(request);
+        int parts = EtcdTxnValidator.Check(request);
         KvTransaction transaction = ToTransaction(request);
         ChangeOutcome outcome = await store.TransactAsync(call.Service, transaction, IsSerializable(request), uncountedBytes: parts * PartOverheadBytes);
         return await EtcdKvService.RespondAsync(call, outcome, !transaction.OnlyReads,

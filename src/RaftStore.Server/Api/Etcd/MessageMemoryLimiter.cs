@@ -26,7 +26,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
     public static ValueTask<Problem?> CheckPublicAsync(long bytes) => new(bytes > FreeBytes ? TooLongForPublic : null);
 
     /// <summary>The memory needed to send items in chunks, in bytes.</summary>
-    public static long BytesForChunks(int longestItemBytes) => (2L * longestItemBytes) + (4 * ResponseMemory.ChunkBytes);
+    public static long BytesForChunks(int longestItemBytes) => (2L * longestItemBytes) + (4 * ResponseMemoryLimiter.ChunkBytes);
 
     /// <summary>Charges a gRPC request to the budget while it arrives.</summary>
     /// <param name="isPublic">True if the request may be unauthenticated. Such a request must be short and arrive quickly, so that unauthenticated clients
@@ -61,7 +61,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
         long bytes = (3 * heldBytes) + deferred.Select(items => Math.Min(2 * items.EncodedBytes, BytesForChunks(items.LongestBytes))).Append(0).Max();
         bytes *= isJson ? JsonFactor : 1;
         Problem? refused = !isJson && deferred.Sum(items => items.EncodedBytes) > MaxResponseBytes ? new Problem(ProblemType.RangeTooLarge, "")
-            : heldBytes > ResponseMemory.ChunkBytes ? budget.Responses.HoldOrRefuse(context, bytes) : await budget.Responses.HoldAsync(context, bytes);
+            : heldBytes > ResponseMemoryLimiter.ChunkBytes ? budget.Responses.HoldOrRefuse(context, bytes) : await budget.Responses.HoldAsync(context, bytes);
         if (refused is not null)
         {
             throw HasWritten(response) ? EtcdErrors.ResponseDropped() : EtcdErrors.OfMemory(refused);

@@ -47,7 +47,7 @@ internal sealed class WatchSession(
     private readonly HashSet<long> _compacted = [];
 
     private readonly List<Task> _tasks = [];
-    private readonly object _memoryOwner = call.Http is { } http ? ResponseMemory.OwnerOf(http) : new object();
+    private readonly object _memoryOwner = call.Http is { } http ? ResponseMemoryLimiter.OwnerOf(http) : new object();
     private long _nextId;
     private bool _isProgressPending;
     private volatile ExceptionDispatchInfo? _failure;

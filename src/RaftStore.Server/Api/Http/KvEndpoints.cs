@@ -21,7 +21,7 @@ internal sealed class KvEndpoints
         _reads = new KvReadHandler(store, common);
         _lists = new KvListHandler(store, common);
         _writes = new KvWriteHandler(store, bodies, common);
-        _pool = new DefaultObjectPool<KvRequest>(new PoolPolicy(bodies, request => _pool!.Return(request)), MaxPooledRequests);
+        _pool = new DefaultObjectPool<KvRequest>(new KvRequestPoolPolicy(bodies, request => _pool!.Return(request)), MaxPooledRequests);
     }
 
     /// <summary>Returns the error to respond with, or null if the response has been written.</summary>
@@ -84,7 +84,7 @@ internal sealed class KvEndpoints
                 "A DELETE of a range needs a 'prefix', 'start' or 'end' that is not empty. To delete every key, use start=%00.");
     }
 
-    private sealed class PoolPolicy(BodyReader bodies, Action<KvRequest> returnToPool) : PooledObjectPolicy<KvRequest>
+    private sealed class KvRequestPoolPolicy(BodyReader bodies, Action<KvRequest> returnToPool) : PooledObjectPolicy<KvRequest>
     {
         public override KvRequest Create() => new(bodies.NewBuffer(), returnToPool);
 

@@ -102,7 +102,7 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
     private async ValueTask<Problem?> WritePageAsync(HttpContext context, KvRequest request, RangeCursor items, long revision, ulong digest)
     {
         PageBounds page = items.Measure(MaxPageBytes);
-        if (await store.Responses.HoldAsync(context, ResponseMemory.BytesFor(page.LongestBytes)) is { } refused)
+        if (await store.Responses.HoldAsync(context, ResponseMemoryLimiter.BytesFor(page.LongestBytes)) is { } refused)
         {
             return refused;
         }
@@ -127,7 +127,7 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
     private async ValueTask<Problem?> StreamAsync(HttpContext context, KvRequest request, RangeCursor items)
     {
         bool isHead = HttpMethods.IsHead(context.Request.Method);
-        if (!isHead && await store.Responses.HoldAsync(context, ResponseMemory.BytesFor(items.Measure().LongestBytes)) is { } refused)
+        if (!isHead && await store.Responses.HoldAsync(context, ResponseMemoryLimiter.BytesFor(items.Measure().LongestBytes)) is { } refused)
         {
             return refused;
         }

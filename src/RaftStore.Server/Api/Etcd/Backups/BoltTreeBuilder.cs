@@ -9,7 +9,7 @@ namespace RaftStore.Server.Api.Etcd.Backups;
 /// leaf    u32 1 for a bucket, else 0 | u32 offset | u32 key's length | u32 value's length
 /// branch  u32 offset | u32 key's length | u64 child's page
 /// </code></remarks>
-internal sealed class BoltTreeBuilder(BoltPageWriter pages, BoltTreeBuilder.ElementKind content)
+internal sealed class BoltTreeBuilder(BoltPageWriter pages, BoltTreeBuilder.BoltElementKind content)
 {
     private const int ElementBytes = 16;
 
@@ -18,7 +18,7 @@ internal sealed class BoltTreeBuilder(BoltPageWriter pages, BoltTreeBuilder.Elem
     private BoltTreeBuilder? _above;
 
     /// <summary>The kind of value that a level's keys point to.</summary>
-    internal enum ElementKind
+    internal enum BoltElementKind
     {
         /// <summary>Values of a bucket.</summary>
         Values,
@@ -49,7 +49,7 @@ internal sealed class BoltTreeBuilder(BoltPageWriter pages, BoltTreeBuilder.Elem
     private void Add(PageElement element)
     {
         // bbolt crashes when it deletes a key under a branch that has only one child. So a full branch page moves its last child to the next page.
-        int count = content == ElementKind.Pages ? _elements.Count - 1 : _elements.Count;
+        int count = content == BoltElementKind.Pages ? _elements.Count - 1 : _elements.Count;
         if (count > 0 && _bytes + element.Bytes > BoltPageWriter.BodyBytes)
         {
             PassUp(count);
@@ -62,7 +62,7 @@ internal sealed class BoltTreeBuilder(BoltPageWriter pages, BoltTreeBuilder.Elem
     private void PassUp(int count)
     {
         byte[] first = _elements[0].Key;
-        _above ??= new BoltTreeBuilder(pages, ElementKind.Pages);
+        _above ??= new BoltTreeBuilder(pages, BoltElementKind.Pages);
         _above.Add(new PageElement(first, default, WritePage(count)));
     }
 
@@ -70,19 +70,19 @@ internal sealed class BoltTreeBuilder(BoltPageWriter pages, BoltTreeBuilder.Elem
     private long WritePage(int count)
     {
         int bytes = _elements.Take(count).Sum(element => element.Bytes);
-        Span<byte> body = pages.Begin(content == ElementKind.Pages ? BoltPageWriter.Branch : BoltPageWriter.Leaf, count, bytes);
+        Span<byte> body = pages.Begin(content == BoltElementKind.Pages ? BoltPageWriter.Branch : BoltPageWriter.Leaf, count, bytes);
         int keyAt = count * ElementBytes;
         for (int i = 0; i < count; i++)
         {
             (byte[] key, ReadOnlyMemory<byte> value, long child) = _elements[i];
             Span<byte> head = body[(i * ElementBytes)..];
-            if (content == ElementKind.Pages)
+            if (content == BoltElementKind.Pages)
             {
                 BinaryPrimitives.WriteInt64LittleEndian(head[8..], child);
             }
             else
             {
-                BinaryPrimitives.WriteInt32LittleEndian(head, content == ElementKind.Buckets ? 1 : 0);
+                BinaryPrimitives.WriteInt32LittleEndian(head, content == BoltElementKind.Buckets ? 1 : 0);
                 BinaryPrimitives.WriteInt32LittleEndian(head[12..], value.Length);
                 head = head[4..];
             }

@@ -33,10 +33,10 @@ internal static class EtcdDatabase
     private static IEnumerable<long> Write((string Name, IEnumerable<Row> Rows)[] buckets, BoltPageWriter pages, long pageCount)
     {
         pages.WriteStart(pageCount);
-        BoltTreeBuilder root = new(pages, BoltTreeBuilder.ElementKind.Buckets);
+        BoltTreeBuilder root = new(pages, BoltTreeBuilder.BoltElementKind.Buckets);
         foreach ((string name, IEnumerable<Row> rows) in buckets)
         {
-            BoltTreeBuilder tree = new(pages, BoltTreeBuilder.ElementKind.Values);
+            BoltTreeBuilder tree = new(pages, BoltTreeBuilder.BoltElementKind.Values);
             foreach (Row row in rows)
             {
                 tree.Add(row.Key, row.Value);

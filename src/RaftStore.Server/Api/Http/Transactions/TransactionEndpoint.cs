@@ -49,9 +49,9 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
         try
         {
             long heldBytes = outcome.Result.EncodedBytes;
-            problem = heldBytes > ResponseMemory.ChunkBytes ? store.Responses.HoldOrRefuse(context, heldBytes) : null;
+            problem = heldBytes > ResponseMemoryLimiter.ChunkBytes ? store.Responses.HoldOrRefuse(context, heldBytes) : null;
             problem ??= outcome.Reader is { } reader
-                ? await store.Responses.HoldAsync(context, ResponseMemory.BytesFor(LongestItem(outcome.Result, reader))) : null;
+                ? await store.Responses.HoldAsync(context, ResponseMemoryLimiter.BytesFor(LongestItem(outcome.Result, reader))) : null;
         }
         catch (RevisionCompactedException lost)
         {

@@ -35,7 +35,7 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Body
         try
         {
             using CancellationTokenRegistration leaving = context.RequestAborted.UnsafeRegister(static left => ((WatchStream)left!).Cancel(), stream);
-            stream.MemoryOwner = ResponseMemory.OwnerOf(context);
+            stream.MemoryOwner = ResponseMemoryLimiter.OwnerOf(context);
             common.Apply(context.Response);
             context.Response.BeginStream("text/event-stream");
             context.Response.Headers.CacheControl = "no-store";

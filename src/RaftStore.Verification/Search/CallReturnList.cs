@@ -2,7 +2,7 @@ namespace RaftStore.Verification.Search;
 
 /// <summary>The starts and ends of all operations, ordered by time. Linearizing an operation removes its start and end from the list. Backtracking restores
 /// them in reverse order (Lowe's undo list). An operation may be linearized next if it starts before the first remaining end.</summary>
-internal sealed class EventOrder
+internal sealed class CallReturnList
 {
     private readonly int[] _next;
     private readonly int[] _previous;
@@ -10,7 +10,7 @@ internal sealed class EventOrder
 
     /// <summary>Adds all operations.</summary>
     /// <param name="operations">Ordered by start.</param>
-    public EventOrder(RequiredOperation[] operations)
+    public CallReturnList(RequiredOperation[] operations)
     {
         _count = operations.Length;
         int head = 2 * _count;

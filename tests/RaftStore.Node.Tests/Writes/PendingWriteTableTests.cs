@@ -3,14 +3,14 @@ using RaftStore.Node.Writes;
 
 namespace RaftStore.Node.Tests.Writes;
 
-public sealed class WriteTableTests
+public sealed class PendingWriteTableTests
 {
     private readonly WaiterPool<WriteWaiter> _pool = new(pool => new WriteWaiter(pool));
 
     [Fact]
     public void Find_SeveralWithOneKey_FindsEachUntilRemoved()
     {
-        WriteTable table = new();
+        PendingWriteTable table = new();
         WriteWaiter first = _pool.Rent();
         WriteWaiter second = _pool.Rent();
         table.Add(5, first);
@@ -31,7 +31,7 @@ public sealed class WriteTableTests
     public void AddAndRemove_AtRandom_MatchesADictionary()
     {
         Random random = new(3);
-        WriteTable table = new();
+        PendingWriteTable table = new();
         Dictionary<long, WriteWaiter> naive = [];
         for (int round = 0; round < 20_000; round++)
         {
@@ -57,7 +57,7 @@ public sealed class WriteTableTests
     [Fact]
     public void First_AfterRemovals_IsTheOldestLeft()
     {
-        WriteTable table = new();
+        PendingWriteTable table = new();
         WriteWaiter[] writes = [_pool.Rent(), _pool.Rent(), _pool.Rent()];
         for (int i = 0; i < writes.Length; i++)
         {

@@ -6,7 +6,7 @@ namespace RaftStore.Kvctl.Check;
 
 /// <summary>Watches the keys of a run, and compares the events with the history. Every acknowledged write must appear once, and every value must come from a
 /// client.</summary>
-internal sealed class WatchCheck(RaftStoreClient client, string prefix) : IDisposable
+internal sealed class WatchEventChecker(RaftStoreClient client, string prefix) : IDisposable
 {
     /// <summary>The maximum number of errors in the report.</summary>
     private const int MaxErrors = 10;

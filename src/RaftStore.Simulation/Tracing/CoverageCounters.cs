@@ -3,7 +3,7 @@ using System.Runtime.InteropServices;
 namespace RaftStore.Simulation.Tracing;
 
 /// <summary>Counts how often a run reached each coverage point. A point that no run reaches is a gap in the tests.</summary>
-internal sealed class Coverage
+internal sealed class CoverageCounters
 {
     private readonly Dictionary<string, long> _hits = new(StringComparer.Ordinal);
 

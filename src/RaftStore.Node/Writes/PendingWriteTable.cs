@@ -4,7 +4,7 @@ namespace RaftStore.Node.Writes;
 
 /// <summary>Pending writes, indexed by a key (an entry's index or a request's id) and kept in order of arrival. Several writes may share a key, because an
 /// overwritten entry has the same index as its replacement. Event loop only.</summary>
-internal sealed class WriteTable
+internal sealed class PendingWriteTable
 {
     private const int MinSlots = 1024;
 

@@ -5,7 +5,7 @@ using RaftStore.Server.Connections;
 namespace RaftStore.Server.Middleware;
 
 /// <summary>Charges responses of either API to the memory budget. The memory is charged to the request's connection until the request ends.</summary>
-internal static class ResponseMemory
+internal static class ResponseMemoryLimiter
 {
     /// <summary>How many bytes of a long response are copied out of the store at a time. A single item may exceed this size.</summary>
     public const int ChunkBytes = 64 << 10;

@@ -4,7 +4,7 @@ namespace RaftStore.Node.Snapshots;
 /// while it is written. Once the snapshot is durable, the previous snapshot and the covered log segments are deleted.</summary>
 /// <param name="stateBytes">The length of the snapshot.</param>
 /// <param name="givenBackBytes">The total length of the previous snapshot and of the log segments that the new snapshot replaces.</param>
-internal sealed class SnapshotSpace(long stateBytes, long givenBackBytes)
+internal sealed class SnapshotSpaceEstimator(long stateBytes, long givenBackBytes)
 {
     /// <summary>How much the state may grow between two checks of the disk.</summary>
     private const long MinSlackBytes = 1 << 20;

@@ -2,20 +2,20 @@ using RaftStore.Storage.Wal;
 
 namespace RaftStore.Storage.Tests;
 
-public sealed class RecoveryTableTests
+public sealed class WalRecoveryTableTests
 {
     [Fact]
     public void Rules_AllFindings_HaveOneRowEachInOrder()
-        => Assert.Equal(Enum.GetValues<RecordScanResult>(), RecoveryTable.Rules.Select(rule => rule.Found));
+        => Assert.Equal(Enum.GetValues<RecordScanResult>(), WalRecoveryTable.Rules.Select(rule => rule.Found));
 
     [Fact]
     public void Rules_BelowDurableEnd_AcceptOrRefuse()
-        => Assert.All(RecoveryTable.Rules, rule => Assert.True(
+        => Assert.All(WalRecoveryTable.Rules, rule => Assert.True(
             rule.Found == RecordScanResult.Record
                 ? rule.BelowDurableEnd == RecoveryVerdict.Accept
                 : rule.BelowDurableEnd is RecoveryVerdict.Corrupt or RecoveryVerdict.Unsupported));
 
     [Fact]
     public void Rules_AtOrAfterDurableEnd_NeverReportCrashAsCorruption()
-        => Assert.All(RecoveryTable.Rules, rule => Assert.NotEqual(RecoveryVerdict.Corrupt, rule.FromDurableEndOn));
+        => Assert.All(WalRecoveryTable.Rules, rule => Assert.NotEqual(RecoveryVerdict.Corrupt, rule.FromDurableEndOn));
 }

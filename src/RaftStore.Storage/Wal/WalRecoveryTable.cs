@@ -46,14 +46,14 @@ internal enum RecoveryVerdict
 /// <param name="BelowDurableEnd">The verdict if this position is known to have been durable.</param>
 /// <param name="FromDurableEndOn">The verdict otherwise.</param>
 /// <param name="What">A description of the finding, for error messages.</param>
-internal sealed record RecoveryRule(RecordScanResult Found, RecoveryVerdict BelowDurableEnd, RecoveryVerdict FromDurableEndOn, string What);
+internal sealed record WalRecoveryTableRow(RecordScanResult Found, RecoveryVerdict BelowDurableEnd, RecoveryVerdict FromDurableEndOn, string What);
 
 /// <summary>Decides whether startup has found the end of the log, a torn tail or corruption. <c>FORMAT.md</c> has the same table, with the reason for
 /// each row.</summary>
-internal static class RecoveryTable
+internal static class WalRecoveryTable
 {
     /// <summary>One rule per finding, in the order of the findings.</summary>
-    internal static readonly RecoveryRule[] Rules =
+    internal static readonly WalRecoveryTableRow[] Rules =
     [
         new(RecordScanResult.Record, RecoveryVerdict.Accept, RecoveryVerdict.Accept, "a record"),
         new(RecordScanResult.Nothing, RecoveryVerdict.Corrupt, RecoveryVerdict.End, "a durable record is missing"),
@@ -64,7 +64,7 @@ internal static class RecoveryTable
             "an intact record has a kind that this version does not know"),
     ];
 
-    internal static RecoveryRule RuleFor(RecordScanResult found) => Rules[(int)found];
+    internal static WalRecoveryTableRow RuleFor(RecordScanResult found) => Rules[(int)found];
 
     /// <summary>Returns the verdict on a finding.</summary>
     internal static RecoveryVerdict Decide(RecordScanResult found, bool isBelowDurableEnd)

@@ -2,7 +2,7 @@ namespace RaftStore.Server.Connections;
 
 /// <summary>Decodes the host of an HTTP/2 request, and strips the scheme that etcd 3.4's client puts in front of the host. Kestrel uses this encoding for
 /// <c>:authority</c>, and would otherwise refuse that client's requests.</summary>
-internal sealed class AuthorityEncoding : ASCIIEncoding
+internal sealed class AuthorityHeaderEncoding : ASCIIEncoding
 {
     private static ReadOnlySpan<byte> Mark => "://"u8;
 

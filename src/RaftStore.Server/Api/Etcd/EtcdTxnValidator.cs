@@ -6,7 +6,7 @@ using RaftStore.Kv.Commands.Transactions;
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>Applies etcd 3.5.30's validation of transactions, which is stricter than our state machine's.</summary>
-internal static class TxnRules
+internal static class EtcdTxnValidator
 {
     private static readonly Comparer<ReadOnlyMemory<byte>> KeyOrder =
         Comparer<ReadOnlyMemory<byte>>.Create((left, right) => left.Span.SequenceCompareTo(right.Span));

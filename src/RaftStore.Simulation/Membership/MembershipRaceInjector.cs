@@ -7,7 +7,7 @@ namespace RaftStore.Simulation.Membership;
 
 /// <summary>Sends a leader membership changes at the worst moments: before it has committed an entry in its term, and during another change. This class calls
 /// the Raft core directly, because the event loop would delay each request until it can succeed.</summary>
-internal sealed class RacingOperator
+internal sealed class MembershipRaceInjector
 {
     private const int AsksOneIn = 3;
 
@@ -16,7 +16,7 @@ internal sealed class RacingOperator
     private readonly ClusterInvariants _invariants;
     private readonly RandomStream _random;
 
-    public RacingOperator(SimulatedWorld world, MembershipWorkload membership, ClusterInvariants invariants)
+    public MembershipRaceInjector(SimulatedWorld world, MembershipWorkload membership, ClusterInvariants invariants)
     {
         _world = world;
         _membership = membership;

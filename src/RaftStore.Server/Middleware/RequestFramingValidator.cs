@@ -6,7 +6,7 @@ namespace RaftStore.Server.Middleware;
 
 /// <summary>Rejects requests with an ambiguous body length, to prevent request smuggling (RFC 9112 §11.2). If a proxy read the length differently, an attacker
 /// could inject a request that appears to come from another client.</summary>
-internal static class RequestFraming
+internal static class RequestFramingValidator
 {
     /// <summary>Checks the headers that give the body's length.</summary>
     /// <returns>Null if the length is unambiguous; otherwise the error to respond with. The connection is closed after the error.</returns>

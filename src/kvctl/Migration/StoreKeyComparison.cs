@@ -4,7 +4,7 @@ using RaftStore.Etcd;
 namespace RaftStore.Kvctl.Migration;
 
 /// <summary>Lists and compares the keys of stores.</summary>
-internal static class StoreListing
+internal static class StoreKeyComparison
 {
     /// <summary>The target size of a page's values, in bytes. Each page's key limit is computed from the size of the previous page.</summary>
     public const int PageBytes = 1 << 20;

@@ -2,7 +2,7 @@ namespace RaftStore.Server.Connections;
 
 /// <summary>Decodes <c>Content-Length</c> for Kestrel, and turns every non-digit into a letter. Kestrel would otherwise accept a leading sign. RFC 9110 §8.6
 /// forbids a sign, and other servers may interpret it differently.</summary>
-internal sealed class ContentLengthEncoding : ASCIIEncoding
+internal sealed class ContentLengthHeaderEncoding : ASCIIEncoding
 {
     /// <inheritdoc/>
     /// <remarks>Truncates input that does not fit. Kestrel's buffer is one character longer than any valid <c>Content-Length</c>.</remarks>

@@ -4,7 +4,7 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Simulation.Tests.Disk;
 
-public sealed class DurableViewTests
+public sealed class DurableFileSystemViewTests
 {
     private static readonly string[] Paths = ["/d/a", "/d/b", "/d/sub/c"];
 

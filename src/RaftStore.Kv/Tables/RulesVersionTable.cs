@@ -1,14 +1,14 @@
 namespace RaftStore.Kv.Tables;
 
 /// <summary>Holds the <see cref="RulesVersion"/> in force.</summary>
-internal sealed class RulesTable : StateTable
+internal sealed class RulesVersionTable : StateTable
 {
-    private RulesView _view = new(RulesVersion.V1);
+    private RulesVersionView _view = new(RulesVersion.V1);
 
     internal RulesVersion Version
     {
         get => _view.Version;
-        set => _view = new RulesView(value);
+        set => _view = new RulesVersionView(value);
     }
 
     /// <inheritdoc/>
@@ -31,7 +31,7 @@ internal sealed class RulesTable : StateTable
 }
 
 /// <summary>Holds one record: the version as an i32. Version 1 has no record, so state hashes from before this table existed stay valid.</summary>
-internal sealed class RulesView(RulesVersion version) : TableView
+internal sealed class RulesVersionView(RulesVersion version) : TableView
 {
     internal RulesVersion Version => version;
 

@@ -1,7 +1,7 @@
 namespace RaftStore.Simulation.Disk;
 
 /// <summary>A read-only view of the data that would survive a worst-case power cut now. It copies nothing, and is valid until the disk is next used.</summary>
-internal sealed class DurableView(SimulatedDirectory root) : IFileSystem
+internal sealed class DurableFileSystemView(SimulatedDirectory root) : IFileSystem
 {
     public IFile Open(string path, FileOpenMode mode) => mode != FileOpenMode.CreateNew && root.Find(path, durable: true) is SimulatedFile file
         ? new ReadOnlyHandle(file)
@@ -10,10 +10,10 @@ internal sealed class DurableView(SimulatedDirectory root) : IFileSystem
     public bool FileExists(string path) => root.Find(path, durable: true) is SimulatedFile;
 
     /// <summary>The file's content; null if there is no such file.</summary>
-    public DurableImage? ImageOf(string path) => (root.Find(path, durable: true) as SimulatedFile)?.DurableImage;
+    public DurableFileImage? ImageOf(string path) => (root.Find(path, durable: true) as SimulatedFile)?.DurableFileImage;
 
     /// <summary>Whether the file still has the same content; see <see cref="SimulatedFile.IsUnchanged"/>.</summary>
-    public bool IsUnchanged(string path, in DurableImage image, long bytes) => root.Find(path, durable: true) is SimulatedFile file
+    public bool IsUnchanged(string path, in DurableFileImage image, long bytes) => root.Find(path, durable: true) is SimulatedFile file
         && file.IsUnchanged(image, bytes);
 
     public bool DirectoryExists(string path) => root.Find(path, durable: true) is SimulatedDirectory;
