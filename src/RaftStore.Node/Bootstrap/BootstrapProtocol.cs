@@ -13,13 +13,15 @@ namespace RaftStore.Node.Bootstrap;
 /// <item>If a member is forming c and meets a formed node of c, the member persists "formed". This is safe because no node is formed until all members have
 /// confirmed c.</item>
 /// </list>
-/// <para>Only a formed node votes. <b>Why two formed clusters never both have a quorum:</b> let c be formed. The coordinator of c was formed first, after every
-/// initial member was durably forming c. Let c' be another formed cluster with an overlapping list. Every initial member of c' was once durably forming c'. No
-/// such member was formed at that time, because "formed" is final. A member that is forming c' has left c for good: only a message from an earlier run of the
-/// coordinator could propose c again, and members ignore such messages (<see cref="BootstrapPeer"/>). So a member that confirmed c' is never formed in c. If no
-/// disk was lost, the coordinator of c is such a member. Then c was never formed, which is a contradiction. Now suppose that the coordinator lost its disk. If
-/// the coordinator was the only formed member, c had a single vote, and a quorum needs at least two. If another member was also formed, that member reports
-/// "formed", and c' never begins.</para>
+/// <para>Only a formed node votes. <b>Why no node votes in two clusters:</b> let c and c' be formed. Every initial member of c' was once durably forming c'. No
+/// such member was formed at that time, because "formed" is final. Suppose that a member moved from forming c to forming c'. It has left c for good: only a
+/// message from an earlier run of the coordinator could propose c again, and members ignore such messages (<see cref="BootstrapPeer"/>). So a member that
+/// confirmed c' is never formed in c.</para>
+/// <para><b>Why the same members never form two clusters:</b> suppose that the list of c' contains the coordinator of c. If no disk was lost, that coordinator
+/// is never formed in c, as shown above. But it is the first member to be formed in c, which is a contradiction. Now suppose that the coordinator lost its
+/// disk. If it was the only formed member, c had a single vote, and a quorum needs at least two. If another member of both lists was formed, that member
+/// reports "formed", and c' never begins. Lists that only overlap can form two clusters, if the shared members are restarted with the second list before they
+/// are formed. Those members then vote only in the second cluster.</para>
 /// <para><b>Crashes:</b> a coordinator that restarts while forming continues with the same c. An id is tied to one member list and one coordinator, so a list
 /// only ever gets one id unless a disk is lost. If the list has changed at the restart, the coordinator picks a new id, which the argument above covers as
 /// c'.</para>
