@@ -7,8 +7,8 @@ public sealed class MemoryFileSystem : IFileSystem
     private readonly Lock _gate = new();
 
     /// <summary>Files and directories by path. A directory has no content.</summary>
-    private readonly SortedDictionary<string, MemoryStream?> _entries = new(StringComparer.Ordinal) { [""] = null, ["."] = null };
-    private readonly HashSet<MemoryStream> _locked = [];
+    private readonly SortedDictionary<string, FileContent?> _entries = new(StringComparer.Ordinal) { [""] = null, ["."] = null };
+    private readonly HashSet<FileContent> _locked = [];
 
     /// <summary>Maximum bytes of all files together. A write beyond this limit fails as on a full disk. Unlimited by default.</summary>
     public long CapacityBytes { get; set; } = long.MaxValue;
@@ -31,7 +31,7 @@ public sealed class MemoryFileSystem : IFileSystem
     public bool FileExists(string path) => Locked(() => _entries.GetValueOrDefault(KeyOf(path)) is not null);
 
     /// <inheritdoc/>
-    public bool DirectoryExists(string path) => Locked(() => _entries.TryGetValue(KeyOf(path), out MemoryStream? content) && content is null);
+    public bool DirectoryExists(string path) => Locked(() => _entries.TryGetValue(KeyOf(path), out FileContent? content) && content is null);
 
     /// <inheritdoc/>
     public void CreateDirectory(string path)
@@ -63,7 +63,7 @@ public sealed class MemoryFileSystem : IFileSystem
             Require(Below(target).Length == 0, "rename", from, Errno.NotEmpty);
             foreach (string key in Below(source).Append(source))
             {
-                _entries.Remove(key, out MemoryStream? content);
+                _entries.Remove(key, out FileContent? content);
                 _entries[target + key[source.Length..]] = content;
             }
         }
@@ -91,7 +91,7 @@ public sealed class MemoryFileSystem : IFileSystem
     /// <inheritdoc/>
     public IDisposable? TryLock(string path) => Locked(() =>
     {
-        MemoryStream content = FileExists(path) ? ContentOf("open", path) : Create(path);
+        FileContent content = FileExists(path) ? ContentOf("open", path) : Create(path);
         return _locked.Add(content) ? new MemoryFile(this, path, content, isWritable: false, holdsLock: true) : null;
     });
 
@@ -122,14 +122,14 @@ public sealed class MemoryFileSystem : IFileSystem
         }
     }
 
-    private MemoryStream Create(string path)
+    private FileContent Create(string path)
     {
         Require(DirectoryExists(ParentOf(KeyOf(path))), "open", path, Errno.NoEntry);
         Require(!_entries.ContainsKey(KeyOf(path)), "open", path, Errno.AlreadyExists);
-        return _entries[KeyOf(path)] = new MemoryStream();
+        return _entries[KeyOf(path)] = new FileContent();
     }
 
-    private MemoryStream ContentOf(string operation, string path)
+    private FileContent ContentOf(string operation, string path)
     {
         Require(FileExists(path), operation, path, Errno.NoEntry);
         return _entries[KeyOf(path)]!;
@@ -144,20 +144,52 @@ public sealed class MemoryFileSystem : IFileSystem
         return Below(parent).Where(key => ParentOf(key) == parent && isWanted(key)).Select(key => key[(parent.Length + 1)..]).ToArray();
     });
 
-    private sealed class MemoryFile(MemoryFileSystem files, string path, MemoryStream content, bool isWritable, bool holdsLock = false) : IFile
+    /// <summary>The bytes of a file. Zeros at its end take no memory, so a preallocated log segment costs only what is written to it.</summary>
+    private sealed class FileContent
+    {
+        private byte[] _start = [];
+
+        public long Length { get; private set; }
+
+        public int Read(long offsetBytes, Span<byte> target)
+        {
+            target = target[..(int)Math.Clamp(Length - offsetBytes, 0, target.Length)];
+            ReadOnlySpan<byte> stored = Stored(offsetBytes, target.Length);
+            stored.CopyTo(target);
+            target[stored.Length..].Clear();
+            return target.Length;
+        }
+
+        public void Write(long offsetBytes, ReadOnlySpan<byte> source)
+        {
+            long neededBytes = offsetBytes + source.LastIndexOfAnyExcept((byte)0) + 1;
+            if (neededBytes > offsetBytes && neededBytes > _start.Length)
+            {
+                Array.Resize(ref _start, (int)Math.Max(neededBytes, Math.Min(2L * _start.Length, Array.MaxLength)));
+            }
+
+            Span<byte> stored = Stored(offsetBytes, source.Length);
+            source[..stored.Length].CopyTo(stored);
+            Length = Math.Max(Length, offsetBytes + source.Length);
+        }
+
+        private Span<byte> Stored(long offsetBytes, int count) =>
+            offsetBytes < _start.Length ? _start.AsSpan((int)offsetBytes, (int)Math.Min(count, _start.Length - offsetBytes)) : default;
+    }
+
+    private sealed class MemoryFile(MemoryFileSystem files, string path, FileContent content, bool isWritable, bool holdsLock = false) : IFile
     {
         private bool _isDisposed;
 
         public long LengthBytes => files.Locked(() => Content.Length);
 
-        private MemoryStream Content => _isDisposed ? throw new ObjectDisposedException(path) : content;
+        private FileContent Content => _isDisposed ? throw new ObjectDisposedException(path) : content;
 
         public int Read(long offsetBytes, Span<byte> target)
         {
             lock (files._gate)
             {
-                Content.Position = Math.Min(offsetBytes, Content.Length);
-                return Content.Read(target);
+                return Content.Read(offsetBytes, target);
             }
         }
 
@@ -168,8 +200,7 @@ public sealed class MemoryFileSystem : IFileSystem
                 long growthBytes = offsetBytes + source.Length - Content.Length;
                 Require(isWritable, "pwrite", path, Errno.AccessDenied, offsetBytes);
                 Require(growthBytes <= 0 || growthBytes <= files.FreeBytes(path), "pwrite", path, Errno.NoSpace, offsetBytes);
-                Content.Position = offsetBytes;
-                Content.Write(source);
+                Content.Write(offsetBytes, source);
             }
         }
 

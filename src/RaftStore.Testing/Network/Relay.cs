@@ -1,0 +1,122 @@
+using System.Net;
+using System.Net.Sockets;
+
+namespace RaftStore.Testing.Network;
+
+/// <summary>Forwards TCP connections. While its valve is closed, it still accepts connections, but nothing passes in either direction, not even a close.
+/// Afterwards everything arrives, in order.</summary>
+internal sealed class Relay : IDisposable
+{
+    private const int BufferBytes = 16 << 10;
+
+    private readonly Socket _listener = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+    private readonly CancellationTokenSource _disposed = new();
+    private readonly Valve _valve;
+
+    /// <summary>Listens on <paramref name="address"/>, and forwards each connection to <paramref name="target"/>.</summary>
+    public Relay(IPEndPoint address, IPEndPoint target, Valve valve)
+    {
+        _valve = valve;
+        _listener.Bind(address);
+        _listener.Listen();
+        _ = AcceptAsync(target);
+    }
+
+    /// <summary>Closes all connections at once. New ones are refused.</summary>
+    public void Dispose()
+    {
+        _disposed.Cancel();
+        _listener.Dispose();
+    }
+
+    /// <summary>Connects to <paramref name="target"/> through a valve, without a listener that could hide a refused connection.</summary>
+    /// <param name="closed">Closes the connection.</param>
+    public static async Task<Stream> ConnectAsync(EndPoint target, Valve valve, CancellationToken closed, CancellationToken cancellationToken)
+    {
+        Socket near = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
+        Socket far = new(SocketType.Stream, ProtocolType.Tcp);
+        try
+        {
+            await valve.WaitUntilOpenAsync(cancellationToken).ConfigureAwait(false);
+            await far.ConnectAsync(target, cancellationToken).ConfigureAwait(false);
+            using Socket pair = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+            pair.Bind(new IPEndPoint(IPAddress.Loopback, 0));
+            pair.Listen();
+            await near.ConnectAsync(pair.LocalEndPoint!, cancellationToken).ConfigureAwait(false);
+            _ = ForwardAsync(await pair.AcceptAsync(cancellationToken).ConfigureAwait(false), far, null, valve, closed);
+            return new NetworkStream(near, ownsSocket: true);
+        }
+        catch
+        {
+            near.Dispose();
+            far.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Copies both ways until either side closes, and then closes both sockets.</summary>
+    /// <param name="target">Where to connect <paramref name="server"/>; null if it is connected.</param>
+    private static async Task ForwardAsync(Socket client, Socket server, EndPoint? target, Valve valve, CancellationToken closed)
+    {
+        using (client)
+        using (server)
+        using (CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(closed))
+        using (closed.Register(client.Dispose))
+        {
+            try
+            {
+                client.NoDelay = server.NoDelay = true;
+                if (target is not null)
+                {
+                    await valve.WaitUntilOpenAsync(closed).ConfigureAwait(false);
+                    await server.ConnectAsync(target, closed).ConfigureAwait(false);
+                }
+
+                await Task.WhenAny(CopyAsync(client, server, valve, ended.Token), CopyAsync(server, client, valve, ended.Token)).ConfigureAwait(false);
+                await valve.WaitUntilOpenAsync(closed).ConfigureAwait(false);
+            }
+            catch (Exception exception) when (IsEnd(exception))
+            {
+                // Closing both sockets tells the other side.
+            }
+
+            await ended.CancelAsync().ConfigureAwait(false);
+        }
+    }
+
+    private static async Task CopyAsync(Socket from, Socket to, Valve valve, CancellationToken cancellationToken)
+    {
+        byte[] buffer = new byte[BufferBytes];
+        try
+        {
+            while (await from.ReceiveAsync(buffer, cancellationToken).ConfigureAwait(false) is > 0 and var count)
+            {
+                await valve.WaitUntilOpenAsync(cancellationToken).ConfigureAwait(false);
+                await to.SendAsync(buffer.AsMemory(0, count), cancellationToken).ConfigureAwait(false);
+            }
+        }
+        catch (Exception exception) when (IsEnd(exception))
+        {
+            // The caller closes both sockets.
+        }
+    }
+
+    private static bool IsEnd(Exception exception) => exception is SocketException or OperationCanceledException or ObjectDisposedException;
+
+    private async Task AcceptAsync(IPEndPoint target)
+    {
+        while (!_disposed.IsCancellationRequested)
+        {
+            try
+            {
+                Socket client = await _listener.AcceptAsync(_disposed.Token).ConfigureAwait(false);
+                _ = ForwardAsync(client, new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp), target, _valve, _disposed.Token);
+            }
+            catch (Exception exception) when (IsEnd(exception))
+            {
+                // The relay was disposed, or a client gave up before it was accepted.
+                await Task.Delay(1, _disposed.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+        }
+    }
+}

@@ -1,0 +1,215 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Net;
+using System.Runtime.CompilerServices;
+using RaftStore.Client;
+using RaftStore.Testing.Network;
+
+namespace RaftStore.Testing;
+
+/// <summary>A real cluster in this process, for tests. The nodes use free ports on 127.0.0.1, and keep their data in memory. Thread-safe.</summary>
+/// <example><code>await using var cluster = await RaftStoreTestCluster.StartAsync();</code></example>
+[SuppressMessage("Usage", "CA2213", Justification = "Calls may race with disposal, and neither object holds a handle.")]
+public sealed class RaftStoreTestCluster : IAsyncDisposable
+{
+    /// <summary>Ends a wait that would never end, such as for a leader without a quorum. Even a busy machine needs only seconds.</summary>
+    private static readonly TimeSpan Deadline = TimeSpan.FromMinutes(1);
+
+    private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(10);
+    private static readonly string[] OwnFlags = ["name", "data", "listen", "advertise", "peer-listen", "peer-advertise", "cluster", "join", "discover"];
+
+    private readonly Lock _gate = new();
+    private readonly SemaphoreSlim _turn = new(1);
+    private readonly CancellationTokenSource _disposed = new();
+    private readonly List<ReservedPort> _ports = [];
+    private readonly List<RaftStoreClient> _clients = []; // under _gate
+    private readonly List<RaftStoreTestNode[]> _partitions = []; // under _gate
+
+    private RaftStoreTestCluster()
+    {
+    }
+
+    /// <summary>All nodes, also those that are down.</summary>
+    public IReadOnlyList<RaftStoreTestNode> Nodes { get; private set; } = [];
+
+    /// <summary>The connection string, with the endpoints of all nodes. It never changes.</summary>
+    public string ConnectionString => string.Join(',', Nodes.Select(node => node.Endpoint.GetLeftPart(UriPartial.Authority)));
+
+    /// <summary>Starts a cluster of 1, 3 or 5 nodes, and waits until every node is ready.</summary>
+    /// <exception cref="ArgumentException">The number of nodes is invalid.</exception>
+    /// <exception cref="TimeoutException">The cluster was not ready within a minute.</exception>
+    public static Task<RaftStoreTestCluster> StartAsync(int nodeCount = 3, CancellationToken cancellationToken = default) =>
+        StartAsync(new RaftStoreTestClusterOptions { NodeCount = nodeCount }, cancellationToken);
+
+    /// <summary>Starts a cluster, and waits until every node is ready.</summary>
+    /// <exception cref="ArgumentException">The number of nodes is invalid, or a flag sets a name or an address.</exception>
+    /// <exception cref="Cluster.Settings.SettingsException">A flag is unknown or has an invalid value.</exception>
+    /// <exception cref="TimeoutException">The cluster was not ready within a minute.</exception>
+    [OverloadResolutionPriority(1)] // Lets callers write StartAsync(new() { ... }).
+    public static async Task<RaftStoreTestCluster> StartAsync(RaftStoreTestClusterOptions options, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(options);
+        if (options.NodeCount is not (1 or 3 or 5))
+        {
+            throw new ArgumentException($"NodeCount is {options.NodeCount}: use 1, 3 or 5.", nameof(options));
+        }
+
+        if (Array.Find(OwnFlags, options.Flags.ContainsKey) is { } flag)
+        {
+            throw new ArgumentException($"Flags[\"{flag}\"] is set by the test cluster: leave it out.", nameof(options));
+        }
+
+        RaftStoreTestCluster cluster = new();
+        try
+        {
+            Dictionary<string, string> members = Enumerable.Range(1, options.NodeCount).ToDictionary(i => $"n{i}", _ => cluster.ReservePort().ToString());
+            cluster.Nodes = [.. members.Keys.Select(name => new RaftStoreTestNode(cluster, name, cluster.ReservePort(), members, options))];
+            await Task.WhenAll(cluster.Nodes.Select(node => node.StartAsync(cancellationToken))).ConfigureAwait(false);
+            await Task.WhenAll(cluster.Nodes.Select(node => node.WaitUntilReadyAsync(cancellationToken))).ConfigureAwait(false);
+            return cluster;
+        }
+        catch
+        {
+            await cluster.DisposeAsync().ConfigureAwait(false);
+            throw;
+        }
+    }
+
+    /// <summary>Creates a client for all nodes. The cluster disposes of it at the end, unless you have done so.</summary>
+    /// <param name="configure">Changes the client's options; for example <see cref="RaftStoreTestLink.Attach"/>.</param>
+    public RaftStoreClient CreateClient(Action<RaftStoreClientOptions>? configure = null)
+    {
+        RaftStoreClientOptions options = new() { Endpoints = [.. Nodes.Select(node => node.Endpoint)] };
+        configure?.Invoke(options);
+        lock (_gate)
+        {
+            ThrowIfDisposed();
+            _clients.Add(new RaftStoreClient(options));
+            return _clients[^1];
+        }
+    }
+
+    /// <summary>Creates a link, through which you can cut some clients off from the cluster.</summary>
+    public RaftStoreTestLink CreateLink() => new(_disposed.Token);
+
+    /// <summary>Waits until a majority confirms a leader. A node that was killed, frozen or cut off is never returned, even if it still claims to
+    /// lead.</summary>
+    /// <exception cref="TimeoutException">There was no leader for a minute.</exception>
+    public async Task<RaftStoreTestNode> WaitForLeaderAsync(CancellationToken cancellationToken = default)
+    {
+        RaftStoreTestNode? leader = null;
+        await WithinDeadlineAsync("The cluster elected no leader", async deadline =>
+        {
+            while ((leader = await FindLeaderAsync().WaitAsync(deadline).ConfigureAwait(false)) is null)
+            {
+                ThrowIfDisposed();
+                await Task.Delay(PollInterval, deadline).ConfigureAwait(false);
+            }
+        }, cancellationToken).ConfigureAwait(false);
+        return leader!;
+    }
+
+    /// <summary>Drops all messages between these nodes and the others, until <see cref="Heal"/>. One node alone is isolated. Earlier partitions remain.
+    /// Clients still reach every node.</summary>
+    /// <exception cref="ArgumentException">No node is given, or a node of another cluster.</exception>
+    public void Partition(params IEnumerable<RaftStoreTestNode> nodes)
+    {
+        RaftStoreTestNode[] side = [.. nodes];
+        if (side.Length == 0 || side.Except(Nodes).Any())
+        {
+            throw new ArgumentException("Give one or more nodes of this cluster.", nameof(nodes));
+        }
+
+        lock (_gate)
+        {
+            _partitions.Add(side);
+            ApplyFaults();
+        }
+    }
+
+    /// <summary>Ends all partitions. Frozen nodes stay frozen, and cut links stay cut.</summary>
+    public void Heal()
+    {
+        lock (_gate)
+        {
+            _partitions.Clear();
+            ApplyFaults();
+        }
+    }
+
+    /// <summary>Disposes of the clients from <see cref="CreateClient"/>, ends all nodes and frees their ports. The data is lost.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        await _disposed.CancelAsync().ConfigureAwait(false);
+        lock (_gate)
+        {
+            _clients.ForEach(client => client.Dispose());
+            _clients.Clear();
+        }
+
+        await InTurnAsync(() => Task.WhenAll(Nodes.Select(node => node.EndAsync(isGraceful: false)))).ConfigureAwait(false);
+        _ports.ForEach(port => port.Dispose());
+    }
+
+    internal static async Task WithinDeadlineAsync(string failure, Func<CancellationToken, Task> wait, CancellationToken cancellationToken)
+    {
+        using CancellationTokenSource deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        deadline.CancelAfter(Deadline);
+        try
+        {
+            await wait(deadline.Token).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            throw new TimeoutException($"{failure} within {Deadline.TotalSeconds} s. A majority of the nodes must run and reach each other.");
+        }
+    }
+
+    /// <summary>Runs starts and stops one at a time. So when a node starts inside a partition, every other running node already drops its messages.</summary>
+    internal async Task InTurnAsync(Func<Task> change)
+    {
+        await _turn.WaitAsync().ConfigureAwait(false);
+        try
+        {
+            await change().ConfigureAwait(false);
+        }
+        finally
+        {
+            _turn.Release();
+        }
+    }
+
+    /// <summary>Tells every node whose messages to drop.</summary>
+    internal void ApplyFaults()
+    {
+        lock (_gate)
+        {
+            foreach (RaftStoreTestNode node in Nodes)
+            {
+                node.Drop([.. Nodes.Where(peer => peer != node && AreApart(node, peer)).Select(peer => peer.Name)]);
+            }
+        }
+
+        bool AreApart(RaftStoreTestNode a, RaftStoreTestNode b) => a.IsFrozen || b.IsFrozen || _partitions.Exists(side => side.Contains(a) != side.Contains(b));
+    }
+
+    internal void ThrowIfDisposed() => ObjectDisposedException.ThrowIf(_disposed.IsCancellationRequested, this);
+
+    private IPEndPoint ReservePort()
+    {
+        _ports.Add(ReservedPort.Take());
+        return _ports[^1].Address;
+    }
+
+    private async Task<RaftStoreTestNode?> FindLeaderAsync()
+    {
+        foreach (RaftStoreTestNode node in Nodes)
+        {
+            if (await node.IsLeaderAsync().ConfigureAwait(false))
+            {
+                return node;
+            }
+        }
+
+        return null;
+    }
+}

@@ -1,0 +1,28 @@
+using RaftStore.Client;
+using RaftStore.Testing.Network;
+
+namespace RaftStore.Testing;
+
+/// <summary>The network between some clients and the cluster. Cut it to see how your code handles the loss of a lock or of leadership. Thread-safe.</summary>
+/// <remarks>The link carries every connection of its clients, also to nodes that they learn of later. Other clients are not affected.</remarks>
+public sealed class RaftStoreTestLink
+{
+    private readonly Valve _valve = new();
+    private readonly CancellationToken _clusterDisposed;
+
+    internal RaftStoreTestLink(CancellationToken clusterDisposed) => _clusterDisposed = clusterDisposed;
+
+    /// <summary>Makes a client connect through this link. Pass this method to <see cref="RaftStoreTestCluster.CreateClient"/> or to
+    /// <c>AddRaftStoreClient</c>.</summary>
+    public void Attach(RaftStoreClientOptions options)
+    {
+        ArgumentNullException.ThrowIfNull(options);
+        throw new NotSupportedException($"The client has no handler hook yet. {_clusterDisposed}");
+    }
+
+    /// <summary>Stops all traffic, like a network that drops packets: open connections stay silent, and new ones time out.</summary>
+    public void Cut() => _valve.Close();
+
+    /// <summary>Ends the cut. As with TCP, bytes that were sent during the cut now arrive.</summary>
+    public void Restore() => _valve.Open();
+}

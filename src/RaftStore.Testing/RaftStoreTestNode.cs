@@ -1,0 +1,156 @@
+using System.Net;
+using Microsoft.Extensions.DependencyInjection;
+using RaftStore.Cluster.Faults;
+using RaftStore.Cluster.Hosting;
+using RaftStore.Node;
+using RaftStore.Server;
+using RaftStore.Storage.Files;
+using RaftStore.Testing.Network;
+
+namespace RaftStore.Testing;
+
+/// <summary>One node of a <see cref="RaftStoreTestCluster"/>. Its address and its data outlast a restart. Thread-safe.</summary>
+public sealed class RaftStoreTestNode
+{
+    /// <summary>How long a node that claims to lead may take to prove it, before the other nodes are asked.</summary>
+    private const int ConfirmTimeoutMs = 500;
+
+    private readonly RaftStoreTestCluster _cluster;
+    private readonly RaftStoreServerOptions _options;
+    private readonly IPEndPoint _clientAddress;
+    private readonly Valve _valve = new();
+    private volatile Instance? _instance;
+
+    internal RaftStoreTestNode(
+        RaftStoreTestCluster cluster, string name, IPEndPoint clientAddress, IReadOnlyDictionary<string, string> members, RaftStoreTestClusterOptions options)
+    {
+        string scheme = options.Flags.ContainsKey("tls-cert") ? Uri.UriSchemeHttps : Uri.UriSchemeHttp;
+        (_cluster, _clientAddress, Name, Endpoint) = (cluster, clientAddress, name, new Uri($"{scheme}://{clientAddress}"));
+        _options = new RaftStoreServerOptions
+        {
+            Name = name,
+            DataDirectory = "/" + name,
+            FileSystem = new MemoryFileSystem(),
+            ListenUrl = $"{scheme}://127.0.0.1:0",
+            InitialCluster = members,
+            LoggerFactory = options.LoggerFactory,
+            Flags = new Dictionary<string, string>(options.Flags) { ["advertise"] = $"{scheme}://{clientAddress}", ["enable-fault-injection"] = "true" },
+        };
+    }
+
+    /// <summary>The node's name: <c>n1</c>, <c>n2</c> and so on.</summary>
+    public string Name { get; }
+
+    /// <summary>Where the node serves RaftStore's HTTP API, etcd's API and the dashboard.</summary>
+    public Uri Endpoint { get; }
+
+    /// <summary>False after the node was killed or stopped, until it restarts. A frozen node is running.</summary>
+    public bool IsRunning => _instance is { Server.Stopping.IsCancellationRequested: false };
+
+    internal bool IsFrozen => _valve.IsClosed;
+
+    /// <summary>Ends the node like a crash: its connections close, requests get no response, and leadership is not transferred. New connections are
+    /// refused. Does nothing if the node is down.</summary>
+    public Task KillAsync() => _cluster.InTurnAsync(() => EndAsync(isGraceful: false));
+
+    /// <summary>Shuts the node down as for an upgrade: it transfers leadership and finishes its requests. Does nothing if the node is down.</summary>
+    public Task StopAsync() => _cluster.InTurnAsync(() => EndAsync(isGraceful: true));
+
+    /// <summary>Starts the node again with its data, after killing it if it runs. A partition still applies. This method does not wait for a quorum; see
+    /// <see cref="WaitUntilReadyAsync"/>.</summary>
+    /// <exception cref="ObjectDisposedException">The cluster was disposed.</exception>
+    public Task RestartAsync() => _cluster.InTurnAsync(async () =>
+    {
+        _cluster.ThrowIfDisposed();
+        await EndAsync(isGraceful: false).ConfigureAwait(false);
+        await StartAsync(CancellationToken.None).ConfigureAwait(false);
+    });
+
+    /// <summary>Makes the node silent, like a machine that hangs. It accepts connections and keeps them open, but nothing passes between it and its clients
+    /// or the other nodes. Unlike in a suspended process, its timers keep running.</summary>
+    /// <exception cref="InvalidOperationException">The node is down.</exception>
+    public void Freeze()
+    {
+        _ = Running;
+        _valve.Close();
+        _cluster.ApplyFaults();
+    }
+
+    /// <summary>Ends <see cref="Freeze"/>. The node then receives the requests that clients sent meanwhile.</summary>
+    public void Resume()
+    {
+        _valve.Open();
+        _cluster.ApplyFaults();
+    }
+
+    /// <summary>Waits until the node has caught up with a leader.</summary>
+    /// <exception cref="InvalidOperationException">The node is down.</exception>
+    /// <exception cref="TimeoutException">That did not happen within a minute.</exception>
+    public Task WaitUntilReadyAsync(CancellationToken cancellationToken = default) =>
+        RaftStoreTestCluster.WithinDeadlineAsync($"The node {Name} did not become ready", Running.Server.WaitUntilReadyAsync, cancellationToken);
+
+    /// <summary>The node's name.</summary>
+    public override string ToString() => Name;
+
+    private Instance Running => _instance ?? throw new InvalidOperationException($"The node {Name} is down: call RestartAsync first.");
+
+    internal async Task StartAsync(CancellationToken cancellationToken)
+    {
+        RaftStoreServer server = await RaftStoreServer.StartAsync(_options, cancellationToken).ConfigureAwait(false);
+        try
+        {
+            Relay relay = new(_clientAddress, new IPEndPoint(IPAddress.Loopback, server.ClientUrls[0].Port), _valve);
+            _instance = new Instance(server, server.Services.GetRequiredService<NodeHost>(), relay);
+        }
+        catch
+        {
+            await server.DisposeAsync().ConfigureAwait(false);
+            throw;
+        }
+
+        _cluster.ApplyFaults();
+    }
+
+    internal async Task EndAsync(bool isGraceful)
+    {
+        if (_instance is not { } instance)
+        {
+            return;
+        }
+
+        if (isGraceful)
+        {
+            Resume();
+        }
+        else
+        {
+            // Clients go first, so that none of them gets the error response of a failing node.
+            instance.Relay.Dispose();
+            instance.Host.Fail(new OperationCanceledException("The test killed this node."));
+        }
+
+        _instance = null;
+        await instance.Server.DisposeAsync().ConfigureAwait(false);
+        instance.Relay.Dispose();
+        Resume();
+    }
+
+    /// <summary>Drops all messages to and from these nodes, and no others.</summary>
+    internal void Drop(string[] peers) => _instance?.Host.Faults!.Change(_ => FaultPlan.None.With(new(peers, peers, new PeerFault(Drops: true, 0), null, null)));
+
+    /// <summary>True if a majority has just confirmed that this node leads.</summary>
+    internal async Task<bool> IsLeaderAsync()
+    {
+        if (_instance?.Host is not { Replica: { } replica } host)
+        {
+            return false;
+        }
+
+        return Leads() && await replica.ConfirmReadAsync(host.Clock.NowMs + ConfirmTimeoutMs).ConfigureAwait(false) == RefusalReason.None && Leads();
+
+        bool Leads() => IsRunning && !IsFrozen && replica.Status is var status && status.Leader == status.Id;
+    }
+
+    /// <summary>One run of the node, from a start to its end. Clients reach the server only through the relay.</summary>
+    private sealed record Instance(RaftStoreServer Server, NodeHost Host, Relay Relay);
+}
