@@ -2,44 +2,50 @@
 #
 #   docker compose -f deploy/compose.yaml up --wait
 #
-# The nodes serve 127.0.0.1 at ports 7401 to 7403, where kvctl looks by default.
+# The nodes serve 127.0.0.1 at ports 7401 to 7403, where kvctl looks by default. The dashboard is at http://127.0.0.1:7401/ui/.
 name: raftstore
+
+x-settings: &settings
+  RAFTSTORE_CLUSTER: n1=127.0.0.1:7501,n2=127.0.0.1:7502,n3=127.0.0.1:7503
+  RAFTSTORE_ALLOWED_HOSTS: raftstore
+  RAFTSTORE_INSECURE: "true"
 
 x-node: &node
   build:
     context: ..
     dockerfile: Containerfile
+  network_mode: service:raftstore
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   mem_limit: 1g
-  environment:
-    RAFTSTORE_CLUSTER: n1=n1:7500,n2=n2:7500,n3=n3:7500
-    RAFTSTORE_LISTEN: http://0.0.0.0:7400
-    RAFTSTORE_PEER_LISTEN: 0.0.0.0:7500
-    RAFTSTORE_ALLOWED_HOSTS: n1,n2,n3
-    RAFTSTORE_INSECURE: "true"
   healthcheck:
-    test: [CMD, /usr/bin/kvctl, --endpoints, "http://127.0.0.1:7400", auth, status]
+    test: [CMD, /usr/bin/kvctl, auth, status]
     interval: 5s
     start_period: 30s
 
 services:
+  # The nodes share this container's network, as in a Kubernetes pod. So each advertised URL works both on the host and from the other nodes, which the
+  # dashboard needs. Other services of this project use http://raftstore:7401.
+  raftstore:
+    image: registry.k8s.io/pause:3.10
+    restart: unless-stopped
+    ports: ["127.0.0.1:7401-7403:7401-7403"]
   n1:
     <<: *node
-    command: [--name, n1, --advertise, "http://127.0.0.1:7401"]
-    ports: ["127.0.0.1:7401:7400"]
+    command: [--name, n1, --listen, "http://0.0.0.0:7401", --advertise, "http://127.0.0.1:7401"]
+    environment: { <<: *settings, KVCTL_ENDPOINTS: "http://127.0.0.1:7401" }
     volumes: ["n1:/var/lib/raftstore"]
   n2:
     <<: *node
-    command: [--name, n2, --advertise, "http://127.0.0.1:7402"]
-    ports: ["127.0.0.1:7402:7400"]
+    command: [--name, n2, --listen, "http://0.0.0.0:7402", --advertise, "http://127.0.0.1:7402"]
+    environment: { <<: *settings, KVCTL_ENDPOINTS: "http://127.0.0.1:7402" }
     volumes: ["n2:/var/lib/raftstore"]
   n3:
     <<: *node
-    command: [--name, n3, --advertise, "http://127.0.0.1:7403"]
-    ports: ["127.0.0.1:7403:7400"]
+    command: [--name, n3, --listen, "http://0.0.0.0:7403", --advertise, "http://127.0.0.1:7403"]
+    environment: { <<: *settings, KVCTL_ENDPOINTS: "http://127.0.0.1:7403" }
     volumes: ["n3:/var/lib/raftstore"]
 
 volumes:

@@ -42,6 +42,8 @@ jobs:
     steps:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
         with:
+          # The suite Upgrade builds an older commit.
+          fetch-depth: 0
           persist-credentials: false
       - uses: actions/setup-dotnet@d4c94342e560b34958eacfc5d055d21461ed1c5d # v5.0.0
         with:
@@ -54,11 +56,14 @@ jobs:
         run: sudo --preserve-env env "PATH=$PATH" .ci/run
       - name: Follow docs/install.md on three Debian machines
         run: sudo --preserve-env env "PATH=$PATH" scripts/integration.sh Install
+      - name: Upgrade a cluster from an older commit, and roll it back
+        run: sudo --preserve-env env "PATH=$PATH" scripts/integration.sh Upgrade
       - name: Build the image, and write to the Compose cluster
         run: |
           docker compose -f deploy/compose.yaml up --wait
           curl -fsS -X PUT -d hello http://127.0.0.1:7401/v1/kv/greeting
           test "$(curl -fsS http://127.0.0.1:7403/v1/kv/greeting)" = hello
+          curl -fsS http://127.0.0.1:7401/ui/proxy/2/v1/status
 
   publish:
     if: github.event_name == 'push'

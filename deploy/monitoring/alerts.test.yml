@@ -221,6 +221,21 @@ tests:
               summary: More than 1% of the log syncs on n1 take over 250 ms.
               runbook_url: docs/runbooks.md#raftstorediskslow
 
+  - name: RaftStoreDiskStuck
+    interval: 1m
+    input_series:
+      - { series: 'raftstore_disk_stuck{job="a", instance="n1"}', values: 0x4 1x40 }
+      - { series: 'raftstore_disk_stuck{job="a", instance="n2"}', values: 0x45 }
+    alert_rule_test:
+      - { alertname: RaftStoreDiskStuck, eval_time: 5m }
+      - alertname: RaftStoreDiskStuck
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { job: a, instance: n1, severity: critical }
+            exp_annotations:
+              summary: The log writes of n1 do not complete.
+              runbook_url: docs/runbooks.md#raftstorediskstuck
+
   - name: RaftStorePeerSlow
     interval: 1m
     input_series:

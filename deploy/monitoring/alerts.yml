@@ -127,6 +127,15 @@ groups:
           summary: "More than 1% of the log syncs on {{ $labels.instance }} take over 250 ms."
           runbook_url: docs/runbooks.md#raftstorediskslow
 
+      - alert: RaftStoreDiskStuck
+        expr: raftstore_disk_stuck == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: "The log writes of {{ $labels.instance }} do not complete."
+          runbook_url: docs/runbooks.md#raftstorediskstuck
+
       - alert: RaftStorePeerSlow
         expr: histogram_quantile(0.99, rate(raftstore_peer_round_trip_duration_seconds_bucket[5m])) > 0.25
         for: 10m

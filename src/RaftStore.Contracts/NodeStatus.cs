@@ -44,6 +44,9 @@ public sealed record NodeStatus(
 
     /// <summary>True while this node's automatic backups are failing; otherwise absent. <see cref="BackupStatus.LastError"/> has the reason.</summary>
     public bool? BackupsFailing { get; init; }
+
+    /// <summary>True while a log write has been pending for the maximum election timeout; otherwise absent.</summary>
+    public bool? DiskStuck { get; init; }
 }
 
 /// <summary>A node's client connections.</summary>
@@ -72,7 +75,8 @@ public sealed record DiskSpace(long FreeBytes, long NeededBytes);
 /// <summary>A TLS certificate of a node.</summary>
 /// <param name="For"><c>clients</c> or <c>nodes</c>.</param>
 /// <param name="NotAfter">When the certificate expires.</param>
-public sealed record CertificateInfo(string For, DateTime NotAfter);
+/// <param name="CaNotAfter">When a CA that the node depends on expires; absent if the node knows no CA.</param>
+public sealed record CertificateInfo(string For, DateTime NotAfter, DateTime? CaNotAfter = null);
 
 /// <summary>A node's memory.</summary>
 /// <param name="UsedBytes">The resident memory of the process.</param>

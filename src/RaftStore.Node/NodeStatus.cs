@@ -46,6 +46,9 @@ public sealed record NodeStatus
     /// <summary>How long the last 1,024 log writes took, including their syncs.</summary>
     public required SyncLatency SyncLatency { get; init; }
 
+    /// <summary>True while a log write has been pending for the maximum election timeout. <see cref="SyncLatency"/> counts only completed writes.</summary>
+    public bool IsDiskStuck { get; init; }
+
     /// <summary>Why this node is quarantined; null unless its state is known to be wrong.</summary>
     public DivergenceReport? Divergence { get; init; }
 

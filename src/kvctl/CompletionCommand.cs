@@ -23,7 +23,7 @@ internal static class CompletionCommand
         _kvctl() {
           local -a words_found
           words_found=("${(@f)$(kvctl "[suggest]" "${BUFFER[1,CURSOR]}" 2>/dev/null)}")
-          compadd -- $words_found
+          compadd -- $words_found || _files
         }
         compdef _kvctl kvctl
         """;

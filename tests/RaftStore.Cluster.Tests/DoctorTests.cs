@@ -29,7 +29,7 @@ public sealed class DoctorTests : IDisposable
 
         cluster.Nodes[1].Kill();
         cluster.Nodes[2].Kill();
-        Assert.Equal(6, await PrintsAsync("no quorum: 1 of 3 voters respond", "n3 does not respond", "kvctl member replace n3", "The store uses"));
+        Assert.Equal(6, await PrintsAsync("no quorum: 1 of 3 voters respond", "n3 does not respond", "kvctl member replace n3 --peer ", "The store uses"));
         Dictionary<string, string> alone = await BundleAsync("alone");
 
         Assert.Contains("raftstore_store_keys", alone["raftstore-debug/members/1-n1/metrics.txt"], StringComparison.Ordinal);

@@ -11,6 +11,12 @@ internal sealed record TlsCredentials(SslStreamCertificateContext Certificate, X
 {
     public DateTime NotAfter => Certificate.TargetCertificate.NotAfter.ToUniversalTime();
 
+    /// <summary>When the first CA in the certificate's chain expires, or the last trusted CA, whichever is earlier; null if the files hold no CA.</summary>
+    public DateTime? CaNotAfter { get; private init; }
+
+    /// <summary>The earlier of <see cref="NotAfter"/> and <see cref="CaNotAfter"/>.</summary>
+    public DateTime FirstExpiry => CaNotAfter < NotAfter ? CaNotAfter.Value : NotAfter;
+
     /// <summary>Reads the credentials from the text of PEM files.</summary>
     /// <exception cref="CryptographicException">A certificate or key is missing, or the key does not match the certificate.</exception>
     public static TlsCredentials Read(string certificate, string key, string? authorities)
@@ -29,9 +35,22 @@ internal sealed record TlsCredentials(SslStreamCertificateContext Certificate, X
             }
         }
 
-        return new TlsCredentials(SslStreamCertificateContext.Create(own, [.. chain.Skip(1)], offline: true), trusted);
+        return new TlsCredentials(SslStreamCertificateContext.Create(own, [.. chain.Skip(1)], offline: true), trusted)
+        {
+            CaNotAfter = FindCaExpiry(own, chain, trusted ?? []),
+        };
     }
 
     /// <summary>Accepts only certificates that one of the CAs has signed; see <see cref="TrustAnchors.FaultsOf"/>.</summary>
     public X509ChainPolicy? TrustOnlyAuthorities() => Authorities is null ? null : TrustAnchors.PolicyFor(Authorities);
+
+    /// <remarks>One expiring CA among several trusted ones does not count unless it is in the chain. It may be left over from a change of the CA.</remarks>
+    private static DateTime? FindCaExpiry(X509Certificate2 own, X509Certificate2Collection intermediates, X509Certificate2Collection trusted)
+    {
+        using X509Chain chain = new() { ChainPolicy = TrustAnchors.PolicyFor(trusted) };
+        chain.ChainPolicy.ExtraStore.AddRange(intermediates);
+        chain.Build(own);
+        return chain.ChainElements.Skip(1).Select(element => (DateTime?)element.Certificate.NotAfter.ToUniversalTime())
+            .Append(trusted.Max(authority => (DateTime?)authority.NotAfter.ToUniversalTime())).Min();
+    }
 }

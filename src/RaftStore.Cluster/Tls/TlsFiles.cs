@@ -116,9 +116,18 @@ internal sealed class TlsFiles : IDisposable
     private void WarnBeforeExpiry()
     {
         DateTime now = DateTime.UtcNow;
-        if (Current.NotAfter - now < Notice && now - _warned > TimeSpan.FromDays(1))
+        if (Current.FirstExpiry - now >= Notice || now - _warned <= TimeSpan.FromDays(1))
         {
-            _warned = now;
+            return;
+        }
+
+        _warned = now;
+        if (Current.CaNotAfter <= Current.NotAfter)
+        {
+            SecurityLog.AuthorityExpires(_log, Purpose, Current.FirstExpiry);
+        }
+        else
+        {
             SecurityLog.CertificateExpires(_log, Purpose, Current.NotAfter, _paths.Certificate);
         }
     }

@@ -37,6 +37,7 @@ internal sealed class StatusPublisher
             && old.Term == core.Term && old.Role == core.Role && old.Leader == VisibleLeader() && old.FirstIndex == core.FirstIndex
             && old.SnapshotIndex == _snapshots.LatestIndex && old.HasLogSpace == _log.HasSpace && old.DiskShortage == _log.Shortage
             && old.FreshAsOfMs == FreshAsOfMs()
+            && old.IsDiskStuck == core.IsDiskStuck
             && old.SyncLatency == _log.SyncLatencyWindow.Summarize(_context.NowMs) && ReferenceEquals(old.Configuration, core.Configuration)
             && ReferenceEquals(old.AppliedConfiguration, core.AppliedConfiguration)
             && ReferenceEquals(old.Divergence, _context.Divergence)
@@ -74,6 +75,7 @@ internal sealed class StatusPublisher
             AppliedConfiguration = core.AppliedConfiguration,
             FreshAsOfMs = FreshAsOfMs(),
             SyncLatency = _log.SyncLatencyWindow.Summarize(_context.NowMs),
+            IsDiskStuck = core.IsDiskStuck,
             UnappliedBytes = core.UnappliedBytes,
             LogMemoryBytes = core.LogMemoryBytes,
             StepDownReason = core.StepDownReason,

@@ -50,6 +50,9 @@ public sealed partial class RaftNode
     /// <summary>The last entry that is durable here and has not been replaced since.</summary>
     public long DurableIndex => _state.Durability.DurableIndex;
 
+    /// <summary>True if writes are pending, and the disk has completed none of them for the maximum election timeout.</summary>
+    public bool IsDiskStuck => _state.IsDiskStuck;
+
     /// <summary>The last entry of the log.</summary>
     public EntryId LastEntry => _state.Log.Last;
 

@@ -55,6 +55,7 @@ internal sealed class ServerMetrics(
         Group("raftstore_quarantined", "1 while the node's state is known to differ from the others'.", () => Flag(node.Status.Divergence is not null));
         Group("raftstore_loading", "1 while the node loads a snapshot and serves no data.", () => Flag(node.Status.Loading is not null));
         Group("raftstore_log_has_space", "0 while the disk is full and new entries are rejected.", () => Flag(node.Status.HasLogSpace));
+        Group("raftstore_disk_stuck", "1 while a log write has been pending for the maximum election timeout.", () => Flag(node.Status.IsDiskStuck));
     }
 
     private void DeclareWork()
@@ -110,8 +111,8 @@ internal sealed class ServerMetrics(
         Add("raftstore_memory_limit_bytes", "The memory budget, --max-memory.", () => Memory()?.LimitBytes);
         Add("raftstore_memory_part_bytes", "Estimated memory by `part`, as memory.parts in /v1/status.", "part",
             () => Memory()?.Parts.Select(part => (part.Name, (double)part.Bytes)) ?? []);
-        Add("raftstore_certificate_expiry_timestamp_seconds", "When this node's certificate `for` clients or nodes expires, in seconds since 1970.", "for",
-            () => node.Certificates.Select(files => (files.Purpose, (files.Current.NotAfter - DateTime.UnixEpoch).TotalSeconds)));
+        Add("raftstore_certificate_expiry_timestamp_seconds", "When this node's certificate `for` clients or nodes, or its CA, expires, in seconds since 1970.",
+            "for", () => node.Certificates.Select(files => (files.Purpose, (files.Current.FirstExpiry - DateTime.UnixEpoch).TotalSeconds)));
         Add("raftstore_audit_lines_dropped_total", "Lines of the audit log that could not be written. Only with --audit-log.", () => audit?.Dropped);
         Add("raftstore_client_connections", "Open client connections.", () => connections.Limiter.Count);
         Add("raftstore_client_connections_limit", "The limit on client connections.", () => connections.Limiter.Limit);

@@ -35,7 +35,7 @@ internal static class ClusterChecks
             yield return Finding.Error("The cluster has no leader.", $"An election takes a few seconds, so run this again. {CheckPeerNetwork}");
         }
 
-        foreach (Finding finding in view.Rows.Select(row => Member(row, view, hasLeader)).OfType<Finding>())
+        foreach (Finding finding in view.Rows.Select(row => Member(row, view, hasLeader)).OfType<Finding>().Concat(CutLinks(view)))
         {
             yield return finding;
         }
@@ -145,16 +145,30 @@ internal static class ClusterChecks
         return age.TotalMilliseconds > 2.0 * newest.IntervalMs ? Finding.Error($"{found}, which is over twice the interval.", Advice) : Finding.Ok($"{found}.");
     }
 
+    /// <summary>Finds the links that are cut although the leader reaches both ends. Such a cut does no harm until the leader fails.</summary>
+    private static IEnumerable<Finding> CutLinks(ClusterView view)
+    {
+        MemberRow[] healthy = [.. view.Rows.Where(row => row.Member?.Healthy == true)];
+        return healthy.SelectMany((one, i) => healthy.Skip(i + 1).Where(other => Lacks(one, other) || Lacks(other, one)).Select(other => Finding.Warning(
+            $"The link between {one.Name} and {other.Name} is cut, so neither of them could lead the other.", CheckPeerNetwork)));
+
+        static bool Lacks(MemberRow one, MemberRow other) => one.Status?.DisconnectedPeers?.Contains(other.Name) == true;
+    }
+
     private static Finding? Member(MemberRow row, ClusterView view, bool hasLeader)
     {
         string name = row.Name ?? row.Address ?? "?";
-        string silent = $"{name} does not respond: {row.Failure?.Message.TrimEnd('.') ?? "its client address is unknown"}.";
+        string reason = row.Failure?.Message ?? (row.Address is null ? "its client address is unknown" : $"a different node is at {row.Address}");
+        string silent = $"{name} does not respond: {reason.TrimEnd('.')}.";
         return row switch
         {
             { Status: null, Member: null } => Finding.Warning(silent, "Start that node, or remove it from the endpoints."),
             { Status: null, Member.Healthy: true } => Finding.Warning(
                 $"{silent} The leader does reach it.", "Check its --advertise and its certificate for clients, and the network from here.", name),
-            { Status: null } => Finding.Error(silent, $"Start it, and read its log. If its data is lost, run kvctl member replace {name}.", name),
+            { Status: null, Member: { Role: "learner" } learner } => Finding.Error(
+                silent, $"Start it, and read its log. If its data is lost or you do not need it, run kvctl member remove {learner.Id}.", name),
+            { Status: null, Member: { } voter } => Finding.Error(
+                silent, $"Start it, and read its log. If its data is lost, run kvctl member replace {name} --peer {voter.Peer}.", name),
             { Status.Phase: "quarantined" } => null,
             { Status.Phase: { } phase and not "running" } => Finding.Warning(
                 $"{name} is {phase}{(row.Status.Detail is { Length: > 0 } detail ? $": {detail}" : "")}.", "Wait. If this lasts, read its log.", name),

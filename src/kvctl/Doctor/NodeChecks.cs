@@ -27,6 +27,12 @@ internal static class NodeChecks
     public static IEnumerable<Finding> Sync(ClusterDiagnostics cluster)
     {
         const string Advice = "Put the data directory on an SSD, and keep other heavy writers off that disk. iostat -x 1 shows its load.";
+        foreach (NodeDiagnostics node in cluster.Nodes.Where(node => node.Status.DiskStuck == true))
+        {
+            yield return Finding.Error($"The disk of {node.Name} is stuck: its log writes do not complete. Writes need working disks on a majority.",
+                "Look for errors in dmesg, and check that the volume is still attached. If the disk is broken, replace the member.", node.Name);
+        }
+
         NodeDiagnostics[] nodes = [.. cluster.Nodes.Where(node => node.Status.SyncLatency is { MaxUs: > 0 })];
         foreach (NodeDiagnostics node in nodes.Where(node => node.Status.SyncLatency!.P99Us > SlowSyncUs))
         {
@@ -131,15 +137,18 @@ internal static class NodeChecks
 
     public static IEnumerable<Finding> Certificates(ClusterDiagnostics cluster)
     {
-        const string Advice = "Replace its files with a renewed certificate. The node reloads them without a restart.";
+        const string Renew = "Replace its files with a renewed certificate. The node reloads them without a restart.";
+        const string ChangeCa = "Renewing the node's certificate does not help. See 'Change the CA' in docs/operations.md.";
         NodeDiagnostics[] nodes = [.. cluster.Nodes.Where(node => node.Status.Certificates is not null)];
-        var all = nodes.SelectMany(node => node.Status.Certificates!.Select(one => (node.Name, one.For, Left: one.NotAfter.ToUniversalTime() - cluster.Now)))
+        var all = nodes.SelectMany(node => node.Status.Certificates!.Select(one => one.CaNotAfter <= one.NotAfter
+                ? (node.Name, What: $"The CA of {node.Name} for {one.For}", Advice: ChangeCa, Left: LeftUntil(one.CaNotAfter.Value))
+                : (node.Name, What: $"The certificate of {node.Name} for {one.For}", Advice: Renew, Left: LeftUntil(one.NotAfter))))
             .OrderBy(one => one.Left).ToArray();
-        foreach ((string name, string purpose, TimeSpan left) in all.Where(one => one.Left < RenewalPeriod))
+        foreach ((string name, string what, string advice, TimeSpan left) in all.Where(one => one.Left < RenewalPeriod))
         {
             yield return left > TimeSpan.Zero
-                ? Finding.Warning($"The certificate of {name} for {purpose} expires in {Time(left)}.", Advice, name)
-                : Finding.Error($"The certificate of {name} for {purpose} expired {Time(left)} ago.", Advice, name);
+                ? Finding.Warning($"{what} expires in {Time(left)}.", advice, name)
+                : Finding.Error($"{what} expired {Time(left)} ago.", advice, name);
         }
 
         foreach (NodeDiagnostics node in nodes)
@@ -160,6 +169,8 @@ internal static class NodeChecks
         {
             yield return Finding.Ok(all.Length == 0 ? "No member uses TLS." : $"The first certificate expires in {Time(all[0].Left)}.");
         }
+
+        TimeSpan LeftUntil(DateTime time) => time.ToUniversalTime() - cluster.Now;
     }
 
     private static IEnumerable<Finding> NodeLimits(NodeDiagnostics node)

@@ -244,6 +244,7 @@ internal sealed record MemberRow(string? Name, Uri? Endpoint, NodeStatus? Status
     {
         (null, _) => "unreachable",
         ({ Phase: { } phase and not "running" }, _) => phase,
+        ({ DiskStuck: true }, _) => "disk stuck",
         ({ Leader: null or "" }, _) => "no leader",
         ({ HasLogSpace: false }, _) => "disk full",
         ({ HasMemory: false }, _) => "memory full",

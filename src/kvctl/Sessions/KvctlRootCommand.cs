@@ -1,3 +1,4 @@
+using System.CommandLine.Help;
 using RaftStore.Client;
 using RaftStore.Kvctl.Terminal;
 
@@ -13,6 +14,11 @@ internal sealed class KvctlRootCommand : RootCommand
     {
         Io = io;
         Directives.Clear();
+
+        // Keys and paths begin with a slash. With these aliases, "put /h 1" would print the help, write nothing, and exit with 0.
+        HelpOption help = Options.OfType<HelpOption>().Single();
+        help.Aliases.Remove("/h");
+        help.Aliases.Remove("/?");
         GlobalOptions.AddTo(this);
     }
 

@@ -13,6 +13,8 @@ public sealed class DoctorCommandTests : IDisposable
         ["warning members: n2 is loading"] = Second(status => status with { Phase = "loading" }),
         ["error members: n2 is running, but has no contact"] = Second(status => status with { Leader = null }),
         ["warning members: n2 is 49999 entries behind"] = Second(status => status with { AppliedIndex = 1 }),
+        ["warning members: The link between n2 and n3 is cut"] = Second(status => status with { DisconnectedPeers = ["n3"] }),
+        ["warning members: n2 does not respond: a different node is at"] = Second(status => status with { ClusterId = "000000000000000d" }),
         ["warning members: A cluster of 2 voters survives 0"] = cluster => cluster.Listed = one => one.Id == "3" ? one with { Role = "learner" } : one,
         ["error agreement: n2 is quarantined"] = Second(status => status with { Phase = "quarantined" }),
         ["error agreement: The states differ at applied index 50000: n1, n3 against n2"] = Second(status => status with { StateHash = new(50_000, "bb") }),
@@ -21,6 +23,7 @@ public sealed class DoctorCommandTests : IDisposable
         ["warning versions: The upgrade is not finalized"] = cluster => cluster.Every = status => status with { MaxRulesVersion = 5 },
         ["warning sync: n2 needs 40 ms"] = Second(status => status with { SyncLatency = new(1, 40_000, 40_000) }),
         ["error sync: n2 needs 600 ms"] = Second(status => status with { SyncLatency = new(1, 600_000, 600_000) }),
+        ["error sync: The disk of n2 is stuck"] = Second(status => status with { DiskStuck = true }),
         ["warning clock: The clock of n2 is 3 hours behind"] = Second(status => status with { Time = DateTime.UtcNow.AddHours(-3.5) }),
         ["warning clock: The clock of this machine is 3 hours behind"] = cluster => cluster.Every = one => one with { Time = DateTime.UtcNow.AddHours(3.5) },
         ["error limits: The disk of n2 is full"] = Second(status => status with { HasLogSpace = false }),
@@ -35,6 +38,8 @@ public sealed class DoctorCommandTests : IDisposable
         ["warning memory: n2 has a memory budget of 256 MiB"] = Second(status => status with { Memory = new(1, 256 << 20) }),
         ["warning certificates: The certificate of n2 for nodes expires in 5 days"] = Certificate(days: 5.5),
         ["error certificates: The certificate of n2 for nodes expired 5 days ago"] = Certificate(days: -5.5),
+        ["warning certificates: The CA of n2 for nodes expires in 5 days"] = Certificate(days: 300, caDays: 5.5),
+        ["error certificates: The CA of n2 for nodes expired 5 days ago"] = Certificate(days: 300, caDays: -5.5),
         ["warning certificates: n2 serves nodes at db:7500 without"] = cluster => cluster.Listed = one => one.Id == "2" ? one with { Peer = "db:7500" } : one,
         ["warning backups: Automatic backups are off."] = cluster => cluster.Backups = _ => Reply.Json(200, "{}"),
         ["warning backups: Automatic backups are off on n2"] = SecondBackups(Reply.Json(200, "{}")),
@@ -110,8 +115,8 @@ public sealed class DoctorCommandTests : IDisposable
 
     private static Action<FakeCluster> Second(Func<NodeStatus, NodeStatus> change) => cluster => cluster.Second = change;
 
-    private static Action<FakeCluster> Certificate(double days) =>
-        Second(status => status with { Certificates = [new("nodes", DateTime.UtcNow.AddDays(days))] });
+    private static Action<FakeCluster> Certificate(double days, double caDays = 3000) =>
+        Second(status => status with { Certificates = [new("nodes", DateTime.UtcNow.AddDays(days), DateTime.UtcNow.AddDays(caDays))] });
 
     private static Action<FakeCluster> SecondBackups(Reply reply) =>
         cluster => cluster.Backups = number => number == 2 ? reply : FakeCluster.BackupsOf(TimeSpan.Zero);

@@ -82,6 +82,8 @@ public sealed class DataCommandTests
     [InlineData("")]
     [InlineData("a b")]
     [InlineData("[suggest]")]
+    [InlineData("/h")]
+    [InlineData("/?")]
     [InlineData("\"quoted\"")]
     [InlineData("x=y:z")]
     public async Task Put_SpecialCharacters_AreWrittenUnchanged(string value)

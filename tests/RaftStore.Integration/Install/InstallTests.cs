@@ -74,6 +74,7 @@ public sealed class InstallTests
     {
         Assert.Contains("KVCTL_CLUSTER_ID", await n1.RunAsync("zcat /usr/share/man/man1/kvctl.1.gz"), StringComparison.Ordinal);
         Assert.Contains("RAFTSTORE_PEER_TLS_CA", await n1.RunAsync("zcat /usr/share/man/man1/raftstore.1.gz"), StringComparison.Ordinal);
+        Assert.DoesNotContain("*options*", await n1.RunAsync("zcat /usr/share/man/man1/{kvctl,raftstore}.1.gz"), StringComparison.Ordinal);
         Assert.Contains("--peer-tls-ca", await n1.RunAsync(". /usr/share/bash-completion/completions/raftstore; complete -p"), StringComparison.Ordinal);
         Assert.Equal("snapshot", await n1.RunAsync("""
             . /usr/share/bash-completion/completions/kvctl

@@ -142,6 +142,38 @@ public sealed class ClientTlsTests : IDisposable
         Assert.InRange((DateTime)certificate["notAfter"]!, DateTime.UtcNow.AddDays(300), DateTime.UtcNow.AddDays(400));
     }
 
+    [Fact]
+    public async Task StatusAndMetrics_CaExpiresFirst_ShowIt()
+    {
+        using TestAuthority intermediate = new("intermediate", _authority, days: 5);
+        TlsPaths paths = intermediate.Issue("server", "localhost");
+        await File.AppendAllTextAsync(paths.Certificate, "\n" + await File.ReadAllTextAsync(intermediate.AuthorityPath));
+        await using TestServer server = Start(paths);
+        using HttpClient client = Client(server);
+        await TestServer.UntilAsync(async () => (await client.GetAsync("/readyz")).IsSuccessStatusCode, "the node is ready");
+
+        var expiry = (DateTime)(await OneNode.JsonAsync(await client.GetAsync("/v1/status")))["certificates"]![0]!["caNotAfter"]!;
+
+        Assert.InRange(expiry, DateTime.UtcNow.AddDays(4), DateTime.UtcNow.AddDays(6));
+        string metrics = await client.GetStringAsync("/metrics");
+        Assert.Contains($"{{for=\"clients\"}} {new DateTimeOffset(expiry).ToUnixTimeSeconds()}", metrics, StringComparison.Ordinal);
+    }
+
+    [Theory]
+    [InlineData("own", 730)]
+    [InlineData("own short", 730)]
+    [InlineData("short", 5)]
+    public void CaNotAfter_AnotherTrustedCaExpires_CountsOnlyIfNoneRemains(string trusted, int days)
+    {
+        using TestAuthority other = new("other", days: 5);
+        TlsPaths paths = _authority.Issue("server", "localhost");
+        string authorities = string.Join('\n', trusted.Split(' ').Select(name => File.ReadAllText((name == "own" ? _authority : other).AuthorityPath)));
+
+        TlsCredentials read = TlsCredentials.Read(File.ReadAllText(paths.Certificate), File.ReadAllText(paths.Key), authorities);
+
+        Assert.InRange(read.CaNotAfter!.Value, DateTime.UtcNow.AddDays(days - 1), DateTime.UtcNow.AddDays(days + 1));
+    }
+
     private static TestServer Start(TlsPaths paths, params (string Name, string Value)[] settings) =>
         TestServer.Start([("listen", "https://127.0.0.1:0"), ("tls-cert", paths.Certificate), ("tls-key", paths.Key), .. settings]);
 

@@ -17,13 +17,14 @@ internal sealed class TestAuthority : IDisposable
 
     /// <param name="name">Its common name.</param>
     /// <param name="parent">The authority that signs this one; null for a root.</param>
-    public TestAuthority(string name = "test", TestAuthority? parent = null)
+    /// <param name="days">How long it is valid from now.</param>
+    public TestAuthority(string name = "test", TestAuthority? parent = null, int days = 730)
     {
         var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         CertificateRequest request = new("CN=" + name, key, HashAlgorithmName.SHA256);
         request.CertificateExtensions.Add(new X509BasicConstraintsExtension(true, false, 0, true));
-        _authority = parent is null ? request.CreateSelfSigned(Now.AddYears(-2), Now.AddYears(2))
-            : request.Create(parent._authority, Now.AddYears(-2), Now.AddYears(2), RandomNumberGenerator.GetBytes(16)).CopyWithPrivateKey(key);
+        _authority = parent is null ? request.CreateSelfSigned(Now.AddYears(-2), Now.AddDays(days))
+            : request.Create(parent._authority, Now.AddYears(-2), Now.AddDays(days), RandomNumberGenerator.GetBytes(16)).CopyWithPrivateKey(key);
         File.WriteAllText(AuthorityPath, _authority.ExportCertificatePem());
     }
 
@@ -68,8 +69,11 @@ internal sealed class TestAuthority : IDisposable
         }
 
         request.CertificateExtensions.Add(names.Build());
-        using X509Certificate2 made = request.Create(
-            _authority, Now.AddYears(-1), isExpired ? Now.AddDays(-1) : Now.AddYears(1), RandomNumberGenerator.GetBytes(16));
+
+        // Unlike the other overload, this one allows a certificate to outlive its CA, as openssl does.
+        using ECDsa signer = _authority.GetECDsaPrivateKey()!;
+        using X509Certificate2 made = request.Create(_authority.SubjectName, X509SignatureGenerator.CreateForECDsa(signer),
+            Now.AddYears(-1), isExpired ? Now.AddDays(-1) : Now.AddYears(1), RandomNumberGenerator.GetBytes(16));
         TlsPaths paths = new(Path.Combine(_directory.FullName, file + ".crt"), Path.Combine(_directory.FullName, file + ".key"), AuthorityPath);
         File.WriteAllText(paths.Key, key.ExportPkcs8PrivateKeyPem());
         File.WriteAllText(paths.Certificate, made.ExportCertificatePem());

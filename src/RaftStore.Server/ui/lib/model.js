@@ -78,10 +78,13 @@ function findAlarms(members, leader, links, { self, backups }) {
     raise(health === 'lagging', 'warn', `${name} lags by ${count(lag, 'entry', 'entries')}`, 'Check its disk and its network.');
     raise(health === 'quarantined', 'bad', `${name} is quarantined`, `Its state differs from the others'. Run: kvctl member repair ${name}`);
     raise((status?.hasLogSpace ?? hasLogSpace) === false, 'bad', `The disk of ${name} is full`, 'Free some space, or enlarge the disk.');
+    raise(status?.diskStuck, 'bad', `The disk of ${name} is stuck`, 'Its log writes do not complete. Check its disk.');
     raise((status?.hasMemory ?? hasMemory) === false, 'bad', `${name} is short of memory`, 'Delete keys, or raise its --max-memory.');
     for (const certificate of status?.certificates ?? []) {
       raise(Date.parse(certificate.notAfter) - Date.now() < CERTIFICATE_NOTICE_MS, 'warn', `The certificate of ${name} for ${certificate.for} expires`,
         `Renew it before ${time(certificate.notAfter)}.`);
+      raise(Date.parse(certificate.caNotAfter) - Date.now() < CERTIFICATE_NOTICE_MS, 'warn', `The CA of ${name} for ${certificate.for} expires`,
+        `Change the CA before ${time(certificate.caNotAfter ?? certificate.notAfter)}.`);
     }
   }
   for (const { a, b, state } of links) {
