@@ -162,6 +162,7 @@ internal static class ClusterChecks
         string silent = $"{name} does not respond: {reason.TrimEnd('.')}.";
         return row switch
         {
+            _ when RequestErrors.IsCertificateExpired(row.Failure) => Finding.Error(silent, RequestErrors.RenewCertificate, row.Name),
             { Status: null, Member: null } => Finding.Warning(silent, "Start that node, or remove it from the endpoints."),
             { Status: null, Member.Healthy: true } => Finding.Warning(
                 $"{silent} The leader does reach it.", "Check its --advertise and its certificate for clients, and the network from here.", name),

@@ -6,6 +6,9 @@ namespace RaftStore.Kvctl.Sessions;
 /// <summary>Prints a failed request's outcome, its cause and a hint, and chooses the exit code.</summary>
 internal static class RequestErrors
 {
+    /// <summary>What to do if <see cref="IsCertificateExpired"/>.</summary>
+    public const string RenewCertificate = "The node's certificate or its CA has expired, or is not valid yet. Renew it, and check the clocks.";
+
     /// <summary>Server errors mention HTTP API parameters. This table translates those parameters to kvctl's options.</summary>
     private static readonly (string Api, string Kvctl)[] Translations =
     [
@@ -99,6 +102,7 @@ internal static class RequestErrors
     {
         { Type: RaftStoreException.WrongCluster, Status: not null } => " Correct --endpoints or --cluster-id.",
         { Type: RaftStoreException.WrongCluster } => " Correct --endpoints, or name the cluster with --cluster-id.",
+        _ when IsCertificateExpired(failure) => " " + RenewCertificate,
         { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } } =>
             failure.Message.Contains("NameMismatch", StringComparison.Ordinal)
                 ? " Use a host name from the certificate, or issue a new one with tls init --hosts."
@@ -108,4 +112,9 @@ internal static class RequestErrors
         { Status: null, Outcome: Outcome.NotApplied } => " Is the cluster up, and are these its addresses (--endpoints)?",
         _ => "",
     };
+
+    /// <summary>Whether a node's certificate was rejected because of its dates. .NET gives the reason only in the message.</summary>
+    public static bool IsCertificateExpired(RaftStoreException? failure) =>
+        failure is { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } }
+        && failure.Message.Contains("NotTimeValid", StringComparison.Ordinal);
 }

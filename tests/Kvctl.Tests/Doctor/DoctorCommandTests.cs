@@ -1,3 +1,8 @@
+using System.Net;
+using System.Net.Security;
+using System.Net.Sockets;
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
 using RaftStore.Contracts;
 using RaftStore.Kvctl.Tests.Fakes;
@@ -79,6 +84,33 @@ public sealed class DoctorCommandTests : IDisposable
         Assert.StartsWith(expected, Assert.Single(ProblemsIn(ran)), StringComparison.Ordinal);
         Assert.Equal(expected.StartsWith("error", StringComparison.Ordinal) ? 6 : 0, ran.Code);
         Assert.Equal(expected.StartsWith("skipped", StringComparison.Ordinal) ? 0 : 6, (await _cluster.RunAsync("doctor", "--strict")).Code);
+    }
+
+    [Fact]
+    public async Task Doctor_MemberServesAnExpiredCertificate_IsAnError()
+    {
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        using X509Certificate2 expired = new CertificateRequest("CN=127.0.0.1", key, HashAlgorithmName.SHA256)
+            .CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(-2), DateTimeOffset.UtcNow.AddDays(-1));
+        using TcpListener listener = new(IPAddress.Loopback, 0);
+        listener.Start();
+        _cluster.Listed = one => one.Id == "2" ? one with { Client = $"https://{listener.LocalEndpoint}" } : one;
+
+        // kvctl waits only 2 s for a status, so a busy machine may need another try.
+        Shell.Ran? ran = null;
+        _ = ServeAsync();
+        await Eventually.HoldsAsync("doctor reports an error", async () => (ran = await _cluster.RunAsync("doctor")).Code == 6, () => ran?.Text ?? "");
+
+        Assert.Contains("certificate or its CA has expired", ran!.Text, StringComparison.Ordinal);
+
+        async Task ServeAsync()
+        {
+            while (true)
+            {
+                await using SslStream stream = new(new NetworkStream(await listener.AcceptSocketAsync(), ownsSocket: true));
+                await stream.AuthenticateAsServerAsync(expired).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+        }
     }
 
     [Fact]
