@@ -27,6 +27,9 @@ internal sealed class TestKubernetes : IAsyncDisposable
         _store = new Store(_plane.Pki, isEtcd: true);
         await _store.StartAsync(Store.Nodes);
 
+        // kubectl rewrites the kubeconfig in place. A controller that started meanwhile would read an empty file.
+        await RunAsync($"kubectl config set-context --current --namespace {Namespace}");
+
         // That plugin taints a new node until a kubelet reports.
         await _plane.StartApiServerAsync(_store, "--disable-admission-plugins=TaintNodesByCondition");
         _plane.StartControllers("statefulset,job,endpointslice,disruption,persistentvolume-binder,pvc-protection");
@@ -39,7 +42,6 @@ internal sealed class TestKubernetes : IAsyncDisposable
         }
 
         await RunAsync($"""
-            kubectl config set-context --current --namespace {Namespace}
             kubectl create namespace {Namespace}
             kubectl label namespace {Namespace} pod-security.kubernetes.io/enforce=restricted
             ln -s '{Repository.Root}/deploy' deploy
