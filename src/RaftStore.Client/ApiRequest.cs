@@ -8,31 +8,42 @@ internal sealed record ApiRequest
 {
     public const string Json = "application/json";
 
+    private const string Admin = "admin";
+
     public required HttpMethod Method { get; init; }
 
     /// <summary>The request target, exactly as it goes on the wire.</summary>
     public required string Target { get; init; }
 
-    /// <summary>Whether the request may change the store. Such a request is retried only if the last attempt certainly changed nothing.</summary>
+    /// <summary>The request's name in traces, metrics and logs.</summary>
+    public string Operation { get; init; } = Admin;
+
+    /// <summary>Whether the request may change the store. Such a request is retried only if that cannot apply it twice.</summary>
     public bool IsWrite { get; init; }
 
-    /// <summary>Whether to try the leader first.</summary>
+    /// <summary>Whether the request needs a node that has a leader. It goes to the leader first.</summary>
     public bool PrefersLeader { get; init; }
 
-    /// <summary>Makes the cluster apply a write at most once, even if it is retried; null for an ordinary write.</summary>
+    /// <summary>Whether the write is numbered in the client's session, unless it has an <see cref="IdempotencyKey"/>.</summary>
+    public bool UsesSession { get; init; }
+
+    /// <summary>The caller's idempotency key; null for none.</summary>
     public string? IdempotencyKey { get; init; }
 
     /// <summary>The lock that must still be held; null for none.</summary>
     public Fence? Fence { get; init; }
 
-    /// <summary>Whether the request is idempotent.</summary>
+    /// <summary>Whether the write is idempotent by itself.</summary>
     public bool IsRepeatable { get; init; }
-
-    /// <summary>Whether a retry is unsafe after an attempt with an unknown outcome.</summary>
-    public bool MustNotRepeat => IsWrite && !IsRepeatable && IdempotencyKey is null;
 
     /// <summary>How long the node may wait before it begins to respond, in addition to the client's timeout.</summary>
     public TimeSpan Wait { get; init; }
+
+    /// <summary>A shorter limit for the call than <see cref="RaftStoreClientOptions.Timeout"/>.</summary>
+    public TimeSpan Timeout { get; init; } = TimeSpan.MaxValue;
+
+    /// <summary>A shorter limit for the first attempt than <see cref="RaftStoreClientOptions.AttemptTimeout"/>.</summary>
+    public TimeSpan AttemptTimeout { get; init; } = TimeSpan.MaxValue;
 
     /// <summary>The body. A write always has one, even if empty.</summary>
     public ReadOnlyMemory<byte> Body { get; init; }
@@ -49,12 +60,51 @@ internal sealed record ApiRequest
     /// <summary>The endpoint for a request about one specific node; null if any node may respond.</summary>
     public Uri? OnlyEndpoint { get; init; }
 
-    /// <summary>A read that goes to the leader first.</summary>
-    public static ApiRequest Get(string target) => new() { Method = HttpMethod.Get, Target = target, PrefersLeader = true };
+    /// <summary>The node to try last, because it has just ended this stream; null for none.</summary>
+    public NodeEndpoint? Avoids { get; init; }
+
+    /// <summary>Whether the caller reads the body of a 200 response as a stream.</summary>
+    public StreamKind Stream { get; init; }
+
+    /// <summary>Whether the request shares an HTTP/2 connection. Never set for a write: see <see cref="SendTrackingContent"/>.</summary>
+    public bool IsMultiplexed { get; init; }
+
+    /// <summary>Whether the client sends the request for its own purposes. It then has no span.</summary>
+    public bool IsBackground { get; init; }
+
+    /// <summary>Whether the request keeps running while the client is being disposed of, so that no lock or session is left behind.</summary>
+    public bool IsCleanup { get; init; }
+
+    /// <summary>Whether the request is sent without credentials.</summary>
+    public bool IsAnonymous { get; init; }
+
+    /// <summary>Whether the request stays open although nothing is wrong.</summary>
+    public bool IsLongRunning => Wait > TimeSpan.Zero || Stream == StreamKind.Watch;
+
+    /// <summary>A read. Unless it is stale, it goes to the leader first.</summary>
+    public static ApiRequest Get(string target, string operation = Admin, ReadConsistency consistency = ReadConsistency.Linearizable) =>
+        new() { Operation = operation, Method = HttpMethod.Get, Target = target, PrefersLeader = consistency == ReadConsistency.Linearizable };
 
     /// <summary>A write that goes to the leader first.</summary>
-    public static ApiRequest Write(HttpMethod method, string target) => new() { Method = method, Target = target, IsWrite = true, PrefersLeader = true };
+    public static ApiRequest Write(HttpMethod method, string target, string operation = Admin) =>
+        new() { Operation = operation, Method = method, Target = target, IsWrite = true, PrefersLeader = true };
 
     /// <summary>The same request with a JSON body.</summary>
     public ApiRequest WithJson<T>(T body, JsonTypeInfo<T> type) => this with { Body = JsonSerializer.SerializeToUtf8Bytes(body, type), ContentType = Json };
+}
+
+/// <summary>How a streamed response is treated if its node fails.</summary>
+internal enum StreamKind
+{
+    /// <summary>The response is read into memory.</summary>
+    None,
+
+    /// <summary>The stream cannot be resumed, so it stays on its node.</summary>
+    Snapshot,
+
+    /// <summary>The stream leaves a node that stops responding.</summary>
+    List,
+
+    /// <summary>The stream also leaves a node that is cut off from the leader.</summary>
+    Watch,
 }

@@ -4,39 +4,40 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace RaftStore.Client;
 
-/// <summary>The complete response of one node.</summary>
-internal sealed class ApiResponse
+/// <summary>The response of one node.</summary>
+internal sealed class ApiResponse(Call call, NodeEndpoint node, HttpResponseMessage message, byte[] body)
 {
     /// <summary>In a response, this header holds the node's cluster id. In a request, it holds the id of the intended cluster.</summary>
     public const string ClusterHeader = "RaftStore-Cluster";
 
-    private readonly bool _isWrite;
-    private readonly string? _requestedCluster;
     private ProblemResponse? _problem;
 
-    private ApiResponse(bool isWrite, string? requestedCluster, int status, HttpResponseHeaders headers, byte[] body, Uri endpoint)
-    {
-        _isWrite = isWrite;
-        _requestedCluster = requestedCluster;
-        Status = status;
-        Headers = headers;
-        Body = body;
-        Endpoint = endpoint;
-    }
+    public int Status => (int)message.StatusCode;
 
-    public int Status { get; }
+    /// <summary>The whole body; empty if the response is a <see cref="Stream"/>.</summary>
+    public byte[] Body => body;
 
-    public HttpResponseHeaders Headers { get; }
+    /// <summary>The body of a streamed response, which the caller must dispose of; otherwise null.</summary>
+    public ResponseStream? Stream { get; init; }
 
-    public byte[] Body { get; }
+    public NodeEndpoint Node => node;
 
-    public Uri Endpoint { get; }
-
-    /// <summary>How many attempts it took to get this response.</summary>
-    public int Attempts { get; set; } = 1;
+    public Uri Endpoint => node.Address;
 
     /// <summary>How long the node took to respond.</summary>
-    public TimeSpan Elapsed { get; set; }
+    public TimeSpan Elapsed { get; init; }
+
+    /// <summary>The store's revision at the time of the response.</summary>
+    public long Revision => Required("RaftStore-Revision");
+
+    /// <summary>The error; null if the request succeeded.</summary>
+    public RaftStoreErrorCode? Code => IsSuccess ? null : ErrorCodes.Of(Status, Problem.Type);
+
+    /// <summary>Whether a proxy reports that it cannot reach its node.</summary>
+    public bool IsFromFailedProxy => Status is 502 or 503 or 504 && Problem.Type is null && Header("RaftStore-Node") is null;
+
+    /// <summary>Whether the state machine produced this response. Under an idempotency key, it is then the result of every earlier attempt too.</summary>
+    public bool IsConclusive => IsSuccess || (Status is 404 or 409 or 410 or 412 && Problem.Type is not null && Code != RaftStoreErrorCode.SessionExpired);
 
     /// <summary>The id of the responding node's cluster; null if the node has no cluster id yet.</summary>
     public string? ClusterId => Header(ClusterHeader);
@@ -49,34 +50,27 @@ internal sealed class ApiResponse
     /// <summary>The error body; empty if it is missing or unreadable. Kestrel's own error responses have no body.</summary>
     public ProblemResponse Problem => _problem ??= ReadProblem();
 
-    /// <summary>Whether the failed request may have changed the store. A read never does. For a write, the error body gives the outcome. Without a body, a 4xx
-    /// means "not applied". Any other status means "unknown", because the response may come from a proxy.</summary>
-    public Outcome Outcome => !_isWrite ? Outcome.NotApplied : Problem.Outcome switch
+    /// <summary>What this failed attempt did to the store. For a write, the error body gives the outcome. Without a body, a 4xx means "not applied". Any other
+    /// status means "unknown", because the response may come from a proxy.</summary>
+    public WriteOutcome Outcome => !call.Request.IsWrite ? WriteOutcome.NotApplied : Problem.Outcome switch
     {
-        "not-applied" => Outcome.NotApplied,
-        "unknown" => Outcome.Unknown,
-        _ => Status is >= 300 and < 500 ? Outcome.NotApplied : Outcome.Unknown,
+        _ when Code == RaftStoreErrorCode.ResultForgotten => WriteOutcome.Applied,
+        "not-applied" => WriteOutcome.NotApplied,
+
+        // The server refused this attempt, and says "unknown" only because there may have been earlier ones. The client tracks those itself.
+        "unknown" when call.OwnsKey && (Status is 429 or 503 or 507 || Code == RaftStoreErrorCode.SessionExpired) => WriteOutcome.NotApplied,
+        "unknown" => WriteOutcome.Unknown,
+        _ => Status is >= 300 and < 500 ? WriteOutcome.NotApplied : WriteOutcome.Unknown,
     };
 
-    public static async Task<ApiResponse> ReadAsync(
-        HttpResponseMessage message, ApiRequest call, Uri endpoint, long maxBytes, CancellationToken cancellationToken)
-    {
-        await message.Content.LoadIntoBufferAsync(maxBytes, cancellationToken);
-        byte[] body = await message.Content.ReadAsByteArrayAsync(cancellationToken);
-        string? asked = message.RequestMessage?.Headers.TryGetValues(ClusterHeader, out IEnumerable<string>? ids) == true ? ids.First() : null;
-        return new ApiResponse(call.IsWrite, asked, (int)message.StatusCode, message.Headers, body, endpoint);
-    }
-
-    /// <summary>Wraps only the status and headers of a response. The caller reads the body.</summary>
-    public static ApiResponse HeadOf(HttpResponseMessage message, Uri endpoint) =>
-        new(isWrite: false, requestedCluster: null, (int)message.StatusCode, message.Headers, [], endpoint);
-
-    public string? Header(string name) =>
-        Headers.NonValidated.TryGetValues(name, out HeaderStringValues values) ? values.ToString() : null;
+    public string? Header(string name) => message.Headers.NonValidated.TryGetValues(name, out HeaderStringValues values) ? values.ToString() : null;
 
     /// <summary>A header that is a decimal number; null when it is missing or malformed.</summary>
-    public long? Number(string name) =>
-        long.TryParse(Header(name), NumberStyles.None, CultureInfo.InvariantCulture, out long number) ? number : null;
+    public long? Number(string name, NumberStyles style = NumberStyles.None) =>
+        long.TryParse(Header(name), style, CultureInfo.InvariantCulture, out long number) ? number : null;
+
+    /// <summary>A header that must be a decimal number.</summary>
+    public long Required(string name) => Number(name) ?? throw Malformed($"without the header {name}");
 
     /// <summary>The mod revision in a strong <c>ETag</c>; null when there is none.</summary>
     public long? TaggedRevision() =>
@@ -107,30 +101,33 @@ internal sealed class ApiResponse
     }
 
     /// <summary>Creates the exception for a malformed response.</summary>
-    public RaftStoreException Malformed(string what, Exception? inner = null) =>
-        new(_isWrite ? Outcome.Unknown : Outcome.NotApplied, $"{Endpoint.Authority} returned {Status}, but {what}; is it a RaftStore node?", inner)
-        {
-            Status = Status,
-            Detail = what,
-            Endpoint = Endpoint,
-            Attempts = Attempts,
-        };
+    public RaftStoreException Malformed(string what, Exception? inner = null) => new(
+        RaftStoreErrorCode.InvalidResponse, call.Request.IsWrite ? WriteOutcome.Unknown : WriteOutcome.NotApplied,
+        $"{Endpoint.Authority} returned {Status}, but {what}; is it a RaftStore node?", inner)
+    {
+        Status = Status,
+        Detail = what,
+        Endpoint = Endpoint,
+        Attempts = call.Attempts,
+    };
 
-    /// <summary>The exception for this error response.</summary>
-    public RaftStoreException ToException() =>
-        new(Outcome, OtherCluster ?? RaftStoreException.Describe(Status, Problem.Title, Problem.Detail, Endpoint))
-        {
-            Status = Status,
-            Type = Problem.Type,
-            Detail = OtherCluster ?? Problem.Detail ?? Problem.Title,
-            Leader = Problem.Leader ?? Header("RaftStore-Leader"),
-            Endpoint = Endpoint,
-            Attempts = Attempts,
-        };
+    /// <summary>The exception for this error response. A refusal says nothing about earlier attempts, unless it is conclusive.</summary>
+    public RaftStoreException ToException() => new(
+        ErrorCodes.Of(Status, Problem.Type), call.Outcome == WriteOutcome.Unknown && !IsConclusive ? WriteOutcome.Unknown : Outcome,
+        OtherCluster ?? RaftStoreException.Describe(Status, Problem.Title, Problem.Detail, Endpoint))
+    {
+        Status = Status,
+        Type = Problem.Type,
+        Detail = OtherCluster ?? Problem.Detail ?? Problem.Title,
+        Leader = Problem.Leader ?? Header("RaftStore-Leader"),
+        Endpoint = Endpoint,
+        Attempts = call.Attempts,
+    };
 
     /// <summary>If the node refused because of a cluster id mismatch, a message with both ids; otherwise null.</summary>
-    private string? OtherCluster => IsOfAnotherCluster && _requestedCluster is not null && ClusterId is { } own
-        ? $"{Endpoint.Authority} is in cluster {own}, not {_requestedCluster}" : null;
+    private string? OtherCluster => IsOfAnotherCluster && ClusterId is { } own
+        && message.RequestMessage?.Headers.NonValidated.TryGetValues(ClusterHeader, out HeaderStringValues asked) == true
+        ? $"{Endpoint.Authority} is in cluster {own}, not {asked}" : null;
 
     private ProblemResponse ReadProblem()
     {

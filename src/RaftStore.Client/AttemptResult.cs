@@ -28,15 +28,20 @@ internal readonly struct AttemptResult
     /// <summary>Whether bytes of the request may have reached the node.</summary>
     public bool MayHaveBeenSent { get; }
 
-    /// <summary>Whether the attempt timed out on the client side.</summary>
+    /// <summary>Whether the client ended the attempt.</summary>
     public bool TimedOut { get; }
 
     /// <summary>Describes the failure. In an error message, the text follows the endpoint's address.</summary>
     public string Describe()
     {
+        if (Response is { } response)
+        {
+            return response.IsSuccess || response.IsOfAnotherCluster ? "is not a node of this cluster" : $"returned {response.Status}";
+        }
+
         if (!MayHaveBeenSent)
         {
-            return (Error as RaftStoreException)?.Message ?? TlsErrorOf(Error) ?? SocketErrorOf(Error) switch
+            return TlsErrorOf(Error) ?? SocketErrorOf(Error) switch
             {
                 SocketError.ConnectionRefused => "refused the connection",
                 SocketError.HostNotFound or SocketError.NoData or SocketError.TryAgain => "cannot be found (no such host name)",
@@ -46,8 +51,14 @@ internal readonly struct AttemptResult
             };
         }
 
-        return TimedOut ? "did not respond in time" : "closed the connection before it responded";
+        return TimedOut ? "did not respond in time" : Error is InvalidDataException ? Error.Message : "closed the connection before it responded";
     }
+
+    /// <summary>Whether an error came before there was a connection.</summary>
+    /// <param name="isCancelled">Whether the attempt was cancelled. If not, a cancellation is the handler's connect timeout.</param>
+    public static bool NeverConnected(Exception? error, bool isCancelled) => error is OperationCanceledException ? !isCancelled
+        : (error as HttpRequestException)?.HttpRequestError
+            is HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError or HttpRequestError.SecureConnectionError;
 
     private static string? TlsErrorOf(Exception? error) => error switch
     {

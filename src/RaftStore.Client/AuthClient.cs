@@ -14,7 +14,7 @@ public sealed class AuthClient
 
     /// <summary>Whether authentication is enabled.</summary>
     public async Task<bool> IsEnabledAsync(CancellationToken cancellationToken = default) =>
-        (await ReadAsync("", ApiJson.Default.AuthStatus, cancellationToken)).Enabled;
+        (await ReadAsync("", ApiJson.Default.AuthStatus, cancellationToken).ConfigureAwait(false)).Enabled;
 
     /// <summary>Enables or disables authentication. To enable it, there must be a user with the role <c>root</c>.</summary>
     public Task SwitchAsync(bool isOn, CancellationToken cancellationToken = default) =>
@@ -25,13 +25,14 @@ public sealed class AuthClient
     public async Task<TokenInfo> LogInAsync(string user, string password, CancellationToken cancellationToken = default)
     {
         ApiRequest call = ApiRequest.Write(HttpMethod.Post, Target + "/login").WithJson(new(user, password), ApiJson.Default.LoginRequest);
-        NewTokenResponse login = (await _runner.RunAsync(call, cancellationToken)).Read(ApiJson.Default.NewTokenResponse);
+        ApiResponse response = await _runner.RunAsync(call with { IsAnonymous = true }, cancellationToken).ConfigureAwait(false);
+        NewTokenResponse login = response.Read(ApiJson.Default.NewTokenResponse);
         return new TokenInfo(user, Roles: [], login.Expires, login.Token);
     }
 
     /// <summary>Lists the users.</summary>
     public async Task<IReadOnlyList<UserInfo>> ListUsersAsync(CancellationToken cancellationToken = default) =>
-        (await ReadAsync("/users", ApiJson.Default.UserList, cancellationToken)).Users;
+        (await ReadAsync("/users", ApiJson.Default.UserList, cancellationToken).ConfigureAwait(false)).Users;
 
     /// <summary>Creates a user, or changes one.</summary>
     /// <param name="password">Null to keep the current password. A user without a password needs a client certificate with their name.</param>
@@ -51,7 +52,7 @@ public sealed class AuthClient
 
     /// <summary>Lists the roles.</summary>
     public async Task<IReadOnlyList<RoleInfo>> ListRolesAsync(CancellationToken cancellationToken = default) =>
-        (await ReadAsync("/roles", ApiJson.Default.RoleList, cancellationToken)).Roles;
+        (await ReadAsync("/roles", ApiJson.Default.RoleList, cancellationToken).ConfigureAwait(false)).Roles;
 
     /// <summary>Creates a role, or replaces its permissions.</summary>
     public Task PutRoleAsync(RoleInfo role, CancellationToken cancellationToken = default)
@@ -67,7 +68,7 @@ public sealed class AuthClient
 
     /// <summary>Lists the machine tokens, without their secrets.</summary>
     public async Task<IReadOnlyList<TokenInfo>> ListTokensAsync(CancellationToken cancellationToken = default) =>
-        (await ReadAsync("/tokens", ApiJson.Default.TokenList, cancellationToken)).Tokens;
+        (await ReadAsync("/tokens", ApiJson.Default.TokenList, cancellationToken).ConfigureAwait(false)).Tokens;
 
     /// <summary>Creates a token for a machine.</summary>
     /// <param name="ttl">Its time to live; null if it never expires.</param>
@@ -76,7 +77,7 @@ public sealed class AuthClient
     {
         CreateTokenRequest body = new(name, roles, ttl is { } lifetime ? ApiDuration.Format(lifetime) : null);
         ApiRequest call = ApiRequest.Write(HttpMethod.Post, Target + "/tokens").WithJson(body, ApiJson.Default.CreateTokenRequest);
-        NewTokenResponse created = (await _runner.RunAsync(call, cancellationToken)).Read(ApiJson.Default.NewTokenResponse);
+        NewTokenResponse created = (await _runner.RunAsync(call, cancellationToken).ConfigureAwait(false)).Read(ApiJson.Default.NewTokenResponse);
         return new TokenInfo(name, roles, created.Expires, created.Token);
     }
 
@@ -88,13 +89,14 @@ public sealed class AuthClient
         ApiRequest.Write(method, $"{Target}/{kind}/{Uri.EscapeDataString(name)}") with { IsRepeatable = true };
 
     private async Task<T> ReadAsync<T>(string path, JsonTypeInfo<T> type, CancellationToken cancellationToken) =>
-        (await _runner.RunAsync(ApiRequest.Get(Target + path), cancellationToken)).Read(type);
+        (await _runner.RunAsync(ApiRequest.Get(Target + path), cancellationToken).ConfigureAwait(false)).Read(type);
 
-    private async Task WriteAsync(ApiRequest call, CancellationToken cancellationToken) => (await _runner.RunAsync(call, cancellationToken)).EnsureSuccess();
+    private async Task WriteAsync(ApiRequest call, CancellationToken cancellationToken) =>
+        (await _runner.RunAsync(call, cancellationToken).ConfigureAwait(false)).EnsureSuccess();
 
     private async Task<bool> DeleteAsync(string kind, string name, CancellationToken cancellationToken)
     {
-        ApiResponse response = await _runner.RunAsync(Change(HttpMethod.Delete, kind, name), cancellationToken);
+        ApiResponse response = await _runner.RunAsync(Change(HttpMethod.Delete, kind, name), cancellationToken).ConfigureAwait(false);
         return response.Status != 404 && response.EnsureSuccess().IsSuccess;
     }
 }

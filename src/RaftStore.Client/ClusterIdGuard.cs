@@ -3,13 +3,14 @@ namespace RaftStore.Client;
 /// <summary>Pins this client to one cluster. Requests carry the cluster id, unless they target a specific node. Nodes refuse a mismatched id. If no id is
 /// configured, the client first asks every endpoint for its cluster id, because the endpoints may belong to different clusters.</summary>
 /// <remarks>Thread-safe.</remarks>
-internal sealed class ClusterIdGuard(RaftStoreClientOptions options, HttpTransport transport, EndpointSet endpoints)
+internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transport, EndpointSet endpoints, AttemptMonitor monitor)
 {
     /// <summary>How long to wait for the other endpoints once one has responded. Limits the delay that a hanging node adds to the first request.</summary>
     private static readonly TimeSpan TimeoutAfterFirst = TimeSpan.FromMilliseconds(500);
 
-    private readonly Lock _gate = new();
-    private volatile bool _isVerified = options.ClusterId is not null || options.Endpoints.Count == 1;
+    private readonly object _gate = new();
+    private readonly NodeEndpoint[] _seeds = endpoints.All;
+    private volatile bool _isVerified = context.Options.ClusterId is not null || endpoints.All.Length == 1;
     private Task<AllowedRequests>? _comparison;
 
     /// <summary>The result of comparing the endpoints' cluster ids: which requests may be sent.</summary>
@@ -25,99 +26,66 @@ internal sealed class ClusterIdGuard(RaftStoreClientOptions options, HttpTranspo
         Nothing,
     }
 
-    /// <summary>Probes all endpoints once, so that the first request does not go to a hanging node.</summary>
-    /// <returns>Null if the request may be sent; a failed attempt if the wait was cancelled.</returns>
-    public ValueTask<AttemptResult?> PrepareAsync(ApiRequest call, CancellationToken cancellationToken) =>
-        call.OnlyEndpoint is null ? VerifyClusterAsync(call.IsWrite, cancellationToken) : default;
-
-    /// <summary>Verifies that the endpoints belong to one cluster, then sends the request once. Connection errors are returned, not thrown.</summary>
-    /// <exception cref="RaftStoreException">The endpoints belong to more than one cluster; nothing was sent.</exception>
-    public async Task<AttemptResult> SendAsync(Uri endpoint, ApiRequest call, CancellationToken cancellationToken)
-    {
-        if (call.OnlyEndpoint is not null)
-        {
-            return await transport.SendAsync(endpoint, call, cancellationToken);
-        }
-
-        if (await VerifyClusterAsync(call.IsWrite, cancellationToken) is { } timedOut)
-        {
-            return timedOut;
-        }
-
-        AttemptResult attempt = await transport.SendAsync(endpoint, call, cancellationToken);
-        if (attempt.Response is { IsOfAnotherCluster: false, ClusterId: { Length: > 0 } id })
-        {
-            Learn(id);
-        }
-
-        return attempt;
-    }
-
-    /// <summary>Sends the request like <see cref="SendAsync"/>, but the caller reads the body of a 200 response; see
-    /// <see cref="HttpTransport.BeginAsync"/>.</summary>
-    /// <exception cref="RaftStoreException">The endpoints belong to more than one cluster; nothing was sent.</exception>
-    public async Task<(HttpResponseMessage? Message, AttemptResult Attempt)> BeginAsync(Uri endpoint, ApiRequest call, CancellationToken cancellationToken) =>
-        await VerifyClusterAsync(call.IsWrite, cancellationToken) is { } timedOut
-            ? (null, timedOut) : await transport.BeginAsync(endpoint, call, cancellationToken);
+    /// <summary>Whether requests may be sent without <see cref="VerifyAsync"/>.</summary>
+    public bool IsVerified => _isVerified;
 
     /// <summary>Waits until the cluster id is verified, or until it is clear that no node responds.</summary>
-    /// <returns>Null if the request may be sent; a failed attempt if the wait was cancelled.</returns>
-    private async ValueTask<AttemptResult?> VerifyClusterAsync(bool isWrite, CancellationToken cancellationToken)
+    /// <exception cref="RaftStoreException">The endpoints belong to more than one cluster, or may do so; nothing was sent.</exception>
+    public async Task VerifyAsync(Call call, CancellationToken cancellationToken)
     {
-        Exception? ambiguous = null;
-        while (!_isVerified)
+        bool isAmbiguous = false;
+        try
         {
-            Task<AllowedRequests> comparison;
-            lock (_gate)
+            while (!_isVerified)
             {
-                // All waiting requests share one comparison of the cluster ids. If the comparison is inconclusive, the next request starts a new one.
-                comparison = _comparison = _comparison is { IsCompleted: false } running ? running : CompareAsync();
-            }
-
-            try
-            {
-                AllowedRequests allowed = await comparison.WaitAsync(cancellationToken);
-                if (allowed == AllowedRequests.All || (allowed == AllowedRequests.Reads && !isWrite))
+                Task<AllowedRequests> comparison;
+                lock (_gate)
                 {
-                    return null;
+                    // All waiting requests share one comparison of the cluster ids. If the comparison is inconclusive, the next request starts a new one.
+                    comparison = _comparison = _comparison is { IsCompleted: false } running ? running : CompareAsync(call.Authorization);
                 }
 
-                ambiguous = new RaftStoreException(
-                    Outcome.NotApplied, "was not asked: the nodes that do not respond may belong to another cluster; --cluster-id says which one you mean");
-                await Task.Delay(options.RetryDelay, cancellationToken);
+                AllowedRequests allowed = await comparison.WaitAsync(cancellationToken).ConfigureAwait(false);
+                if (allowed == AllowedRequests.All || (allowed == AllowedRequests.Reads && !call.Request.IsWrite))
+                {
+                    return;
+                }
+
+                isAmbiguous = true;
+                await Task.Delay(context.Options.RetryDelay, context.Options.TimeProvider, cancellationToken).ConfigureAwait(false);
             }
-            catch (OperationCanceledException e)
+        }
+        catch (OperationCanceledException) when (isAmbiguous && context.Now >= call.Deadline)
+        {
+            string why = $"{_seeds[0].Address.Authority} was not asked: the nodes that do not respond may belong to another cluster; "
+                + "the option ClusterId says which one you mean";
+            throw new RaftStoreException(RaftStoreErrorCode.Unreachable, WriteOutcome.NotApplied, why) { Detail = why };
+        }
+    }
+
+    private async Task<AllowedRequests> CompareAsync(string? authorization)
+    {
+        using CancellationTokenSource limit = new(context.Options.ConnectTimeout + TimeoutAfterFirst, context.Options.TimeProvider);
+        (Uri Endpoint, string? Id)[] asked = await Task.WhenAll(_seeds.Select(async node =>
+        {
+            AttemptResult result = await RequestAsync(node, "/v1/status", authorization, limit.Token).ConfigureAwait(false);
+            if (result.Response is { IsFromFailedProxy: false } response)
             {
-                return new AttemptResult(ambiguous ?? e, mayHaveBeenSent: false, timedOut: true);
+                endpoints.Observe(node, response);
             }
-        }
+            else if (!monitor.IsClosing)
+            {
+                endpoints.Failed(node, result.Describe());
+            }
 
-        return null;
-    }
-
-    private void Learn(string id)
-    {
-        lock (_gate)
-        {
-            transport.ClusterId ??= id;
-        }
-    }
-
-    private async Task<AllowedRequests> CompareAsync()
-    {
-        using var limit = new CancellationTokenSource(options.ConnectTimeout + TimeoutAfterFirst);
-        (Uri Endpoint, string? Id)[] asked = await Task.WhenAll(options.Endpoints.Select(async endpoint =>
-        {
-            ApiResponse? response = await RequestAsync(endpoint, "/v1/status", limit.Token);
-            endpoints.Observe(endpoint, response);
-            string? id = response?.ClusterId;
+            string? id = result.Response?.ClusterId;
             if (id is not null)
             {
                 limit.CancelAfter(TimeoutAfterFirst);
             }
 
-            return (endpoint, id);
-        }));
+            return (node.Address, id);
+        })).ConfigureAwait(false);
 
         ILookup<string, Uri> clusters = asked.Where(one => one.Id is not null).ToLookup(one => one.Id!, one => one.Endpoint);
         if (clusters.Count == 0)
@@ -135,11 +103,11 @@ internal sealed class ClusterIdGuard(RaftStoreClientOptions options, HttpTranspo
         }
 
         Uri[] silent = [.. asked.Where(one => one.Id is null).Select(one => one.Endpoint)];
-        AllowedRequests allowed = silent.Length > 0 && !options.EndpointsAreGuesses
-            ? await CheckSilentEndpointsAsync(silent, [.. clusters[id]], id) : AllowedRequests.All;
+        AllowedRequests allowed = silent.Length * 2 >= _seeds.Length && !context.Options.EndpointsAreGuesses
+            ? await CheckSilentEndpointsAsync(silent, [.. clusters[id]], id, authorization).ConfigureAwait(false) : AllowedRequests.All;
         if (allowed == AllowedRequests.All)
         {
-            Learn(id);
+            transport.Learn(id);
             _isVerified = true;
         }
 
@@ -148,10 +116,11 @@ internal sealed class ClusterIdGuard(RaftStoreClientOptions options, HttpTranspo
 
     /// <summary>Throws if at least half of the endpoints neither respond nor appear in the member list. Such a mismatch suggests that the responding nodes
     /// belong to the wrong cluster.</summary>
-    private async Task<AllowedRequests> CheckSilentEndpointsAsync(Uri[] silent, Uri[] responding, string id)
+    private async Task<AllowedRequests> CheckSilentEndpointsAsync(Uri[] silent, Uri[] responding, string id, string? authorization)
     {
-        using var limit = new CancellationTokenSource(options.ConnectTimeout);
-        if (await RequestAsync(responding[0], "/v1/cluster", limit.Token) is not { IsSuccess: true } response)
+        using CancellationTokenSource limit = new(context.Options.ConnectTimeout, context.Options.TimeProvider);
+        NodeEndpoint node = _seeds.First(seed => seed.Address == responding[0]);
+        if ((await RequestAsync(node, "/v1/cluster", authorization, limit.Token).ConfigureAwait(false)).Response is not { IsSuccess: true } response)
         {
             return AllowedRequests.All;
         }
@@ -161,14 +130,14 @@ internal sealed class ClusterIdGuard(RaftStoreClientOptions options, HttpTranspo
         Uri[] nonMembers = [.. silent.Where(endpoint => !members.Contains(AddressOf(endpoint)))];
 
         // Skip the check if the endpoints differ from the addresses in the member list, as they do behind a proxy.
-        if (nonMembers.Length * 2 < options.Endpoints.Count || !responding.All(endpoint => members.Contains(AddressOf(endpoint))))
+        if (nonMembers.Length * 2 < _seeds.Length || !responding.All(endpoint => members.Contains(AddressOf(endpoint))))
         {
             return AllowedRequests.All;
         }
 
         // A node that has just started does not know all members' client addresses yet, so some unresponsive endpoints may belong to members.
         int withoutAddress = cluster.Members.Count(member => string.IsNullOrEmpty(member.Client));
-        if ((nonMembers.Length - withoutAddress) * 2 < options.Endpoints.Count)
+        if ((nonMembers.Length - withoutAddress) * 2 < _seeds.Length)
         {
             return responding.Length * 2 > cluster.Members.Count ? AllowedRequests.All
                 : string.IsNullOrEmpty(cluster.Leader) ? AllowedRequests.Reads : AllowedRequests.Nothing;
@@ -179,10 +148,14 @@ internal sealed class ClusterIdGuard(RaftStoreClientOptions options, HttpTranspo
             + "no node responds there");
     }
 
-    private async Task<ApiResponse?> RequestAsync(Uri endpoint, string target, CancellationToken cancellationToken) =>
-        (await transport.SendAsync(endpoint, new ApiRequest { Method = HttpMethod.Get, Target = target, OnlyEndpoint = endpoint }, cancellationToken)).Response;
+    private ValueTask<AttemptResult> RequestAsync(NodeEndpoint node, string target, string? authorization, CancellationToken limit)
+    {
+        Call call = new(ApiRequest.Get(target) with { OnlyEndpoint = node.Address }, TimeSpan.MaxValue, limit) { Authorization = authorization };
+        return transport.SendAsync(node, monitor.Begin(call, node: null, call.Deadline));
+    }
 
-    private static RaftStoreException Refuse(string why) => new(Outcome.NotApplied, why) { Type = RaftStoreException.WrongCluster, Detail = why };
+    private static RaftStoreException Refuse(string why) =>
+        new(RaftStoreErrorCode.WrongCluster, WriteOutcome.NotApplied, why) { Type = ErrorTypes.WrongCluster, Detail = why };
 
     private static string Names(IEnumerable<Uri> endpoints) => string.Join(", ", endpoints.Select(endpoint => endpoint.Authority));
 

@@ -1,127 +1,181 @@
+using Microsoft.Extensions.Logging;
+
 namespace RaftStore.Client;
 
-/// <summary>The endpoints, and which of them is probably the leader. The leader is only a hint: a wrong hint costs time, but never causes a wrong
-/// response.</summary>
+/// <summary>The endpoints, their circuit breakers, and which of them is probably the leader.</summary>
 /// <remarks>Thread-safe.</remarks>
-internal sealed class EndpointSet
+internal sealed class EndpointSet(ClientContext context)
 {
-    private readonly Lock _gate = new();
-    private readonly string?[] _names;
+    /// <summary>How long a node is not a first choice after a request timed out there.</summary>
+    private static readonly TimeSpan AvoidanceTime = TimeSpan.FromSeconds(5);
 
-    /// <summary>True for each endpoint that did not respond to its last request.</summary>
-    private readonly bool[] _silent;
-    private int _current;
-    private string? _leader;
-    private long _leaderTerm;
+    private readonly object _gate = new();
+    private Task _events = Task.CompletedTask;
+    private NodeEndpoint? _leader;
+    private NodeEndpoint? _lastGood;
     private uint _turn;
 
-    public EndpointSet(IReadOnlyList<Uri> endpoints)
-    {
-        All = [.. endpoints];
-        _names = new string?[All.Length];
-        _silent = new bool[All.Length];
-    }
+    /// <summary>Raised on the thread pool, one event at a time.</summary>
+    public event Action<RaftStoreStateChangedEventArgs>? StateChanged;
 
-    public Uri[] All { get; }
+    /// <summary>Raised when a node fails, or reports another leader or term than before.</summary>
+    public event Action? Disturbed;
 
-    /// <summary>The endpoint to try first: the leader if known, otherwise the last endpoint that responded. Stale reads use round-robin.</summary>
-    public int First(bool prefersLeader)
+    /// <summary>The user's endpoints, then the advertised ones. The array is replaced, never changed.</summary>
+    public NodeEndpoint[] All { get; private set; } = [.. context.Options.Endpoints.Distinct().Select(address => new NodeEndpoint(address, isSeed: true))];
+
+    public RaftStoreConnectionState State { get; private set; }
+
+    /// <summary>The term of the latest known leader; 0 before the first.</summary>
+    public long LeaderTerm { get; private set; }
+
+    /// <summary>Whether the leader is known, and has a healthy endpoint.</summary>
+    public bool HasLeader => _leader is not null;
+
+    public bool HasHealthyNode { get; private set; } = true;
+
+    /// <summary>The node to try first: the leader if known, otherwise the last node that served a request. Stale reads take turns.</summary>
+    public NodeEndpoint First(ApiRequest request)
     {
-        lock (_gate)
+        NodeEndpoint[] all = All;
+        NodeEndpoint? preferred = _leader ?? _lastGood;
+        TimeSpan now = context.Now;
+
+        // The first stale read goes to the first endpoint, since users list the nearest node first.
+        int start = request.PrefersLeader ? Math.Max(0, Array.IndexOf(all, preferred)) : (int)(unchecked(Interlocked.Increment(ref _turn) - 1) % all.Length);
+        NodeEndpoint? fallback = null;
+        for (int i = 0; i < all.Length; i++)
         {
-            if (!prefersLeader)
+            NodeEndpoint node = all[(start + i) % all.Length];
+            if (IsUsable(node, request))
             {
-                // The first stale read goes to the first endpoint, since users list the nearest node first.
-                int first = (int)(_turn % (uint)All.Length);
-                _turn = unchecked(_turn + 1);
-                return first;
-            }
-
-            int leader = IndexOf(_leader);
-            return leader >= 0 ? leader : _current;
-        }
-    }
-
-    /// <summary>The endpoint of the node with this name, or -1.</summary>
-    public int Find(string? name)
-    {
-        lock (_gate)
-        {
-            return IndexOf(name);
-        }
-    }
-
-    /// <summary>Remembers which node responded and which node is the leader. Ignores a leader of an older term.</summary>
-    public void Learn(int endpoint, string? node, string? leader, long? term)
-    {
-        lock (_gate)
-        {
-            if (!string.IsNullOrEmpty(node))
-            {
-                int before = IndexOf(node);
-                if (before >= 0 && before != endpoint)
+                if (node != request.Avoids && now >= node.AvoidedUntil)
                 {
-                    _names[before] = null;
+                    return node;
                 }
 
-                _names[endpoint] = node;
-            }
-
-            if (term is { } known && known >= _leaderTerm)
-            {
-                _leaderTerm = known;
-                _leader = string.IsNullOrEmpty(leader) ? null : leader;
+                fallback = fallback is null || fallback == request.Avoids ? node : fallback;
             }
         }
+
+        return fallback ?? all[0];
     }
 
-    /// <summary>Records whether an endpoint responded, and which leader it reported.</summary>
-    /// <param name="response">Null if the endpoint did not respond.</param>
-    public void Observe(Uri endpoint, ApiResponse? response)
-    {
-        int index = Array.IndexOf(All, endpoint);
-        if (response is null)
-        {
-            Failed(index);
-            return;
-        }
+    /// <summary>Whether a request may go to a node. If every breaker is open, all verified nodes are tried.</summary>
+    public bool IsUsable(NodeEndpoint node, ApiRequest request) =>
+        HasHealthyNode ? node.IsHealthy || (node.IsReachable && !request.PrefersLeader) : node.IsVerified;
 
-        Learn(index, response.Header("RaftStore-Node"), response.Header("RaftStore-Leader"), response.Number("RaftStore-Term"));
+    /// <summary>The leader's position in <paramref name="nodes"/>, or -1.</summary>
+    public int IndexOfLeader(NodeEndpoint[] nodes) => Array.IndexOf(nodes, _leader);
+
+    /// <summary>Closes a node's breaker, and remembers which leader it reported.</summary>
+    public void Observe(NodeEndpoint node, ApiResponse response) =>
+        Observe(node, response.Header("RaftStore-Node"), response.Header("RaftStore-Leader"), response.Number("RaftStore-Term") ?? 0);
+
+    public void Observe(NodeEndpoint node, string? name, string? leader, long term)
+    {
+        bool wasDown, isChange;
         lock (_gate)
         {
-            _current = _silent[_current] ? index : _current;
+            node.HeardAt = context.Now;
+
+            // A response from a proxy or from the web server itself has no report.
+            (string? Name, string? Leader, long Term) report = name is null ? node.Report : (name, leader, term);
+            if (node is { IsReachable: true, HasResponded: true } && report == node.Report)
+            {
+                return;
+            }
+
+            wasDown = node is { IsReachable: false, IsVerified: true };
+            isChange = node.HasResponded && (report.Leader, report.Term) != (node.Report.Leader, node.Report.Term);
+            (node.Report, node.IsVerified, node.IsReachable, node.HasResponded) = (report, true, true, true);
+            Reassess();
+        }
+
+        if (wasDown)
+        {
+            ClientLog.NodeUp(context.Log, node.Origin);
+        }
+
+        if (isChange)
+        {
+            Disturbed?.Invoke();
         }
     }
 
-    /// <summary>Makes the next request start at this endpoint.</summary>
-    public void Succeeded(int endpoint)
+    /// <summary>Makes later requests start at this node while no leader is known.</summary>
+    public void Served(NodeEndpoint node) => (_lastGood, node.AvoidedUntil) = (node, TimeSpan.Zero);
+
+    /// <summary>Makes later requests start elsewhere for a while, because the node may respond to probes but not to requests.</summary>
+    public void TimedOut(NodeEndpoint node) => node.AvoidedUntil = context.Now + AvoidanceTime;
+
+    /// <summary>Opens a node's breaker.</summary>
+    /// <param name="reason">What the node did. In the log, the text follows the node's address.</param>
+    public void Failed(NodeEndpoint node, string reason)
     {
         lock (_gate)
         {
-            _current = endpoint;
-            _silent[endpoint] = false;
+            if (!node.IsReachable)
+            {
+                return;
+            }
+
+            node.IsReachable = false;
+            Reassess();
         }
+
+        ClientLog.NodeDown(context.Log, node.Origin, reason);
+        RaftStoreTelemetry.BreakerTrips.Add(1, new("server.address", node.Address.Host), new("server.port", node.Address.Port));
+        Disturbed?.Invoke();
     }
 
-    /// <summary>Makes the next request start at another endpoint.</summary>
-    public void Failed(int endpoint)
+    /// <summary>Replaces the advertised addresses. The user's endpoints always stay.</summary>
+    /// <returns>Whether an address is new.</returns>
+    public bool SetAdvertised(IReadOnlyCollection<Uri> addresses)
     {
         lock (_gate)
         {
-            // If all endpoints are marked as failed, the search below wraps around to its starting point.
-            _silent[endpoint] = true;
-            _current = _current == endpoint ? (endpoint + 1) % All.Length : _current;
-            for (int i = 0; i < All.Length && _silent[_current]; i++)
-            {
-                _current = (_current + 1) % All.Length;
-            }
-
-            if (_leader is not null && _names[endpoint] == _leader)
-            {
-                _leader = null;
-            }
+            NodeEndpoint[] added = [.. addresses.Except(All.Select(node => node.Address)).Select(address => new NodeEndpoint(address, isSeed: false))];
+            All = [.. All.Where(node => node.IsSeed || addresses.Contains(node.Address)), .. added];
+            Reassess();
+            return added.Length > 0;
         }
     }
 
-    private int IndexOf(string? name) => name is null ? -1 : Array.IndexOf(_names, name);
+    /// <summary>Derives everything from the reports of the reachable nodes. The leader of the highest term wins.</summary>
+    private void Reassess()
+    {
+        NodeEndpoint[] reachable = [.. All.Where(node => node.IsReachable)];
+        (_, string? leader, long term) = reachable.Select(node => node.Report).Where(report => report.Leader is not null).DefaultIfEmpty()
+            .MaxBy(report => report.Term);
+        foreach (NodeEndpoint node in All)
+        {
+            node.IsHealthy = node.IsReachable && (leader is null || node.Report.Term == 0 || (node.Report.Leader is not null && node.Report.Term >= term));
+        }
+
+        // A load balancer has the name of whichever node responded last, so prefer the advertised address, which comes later.
+        _leader = leader is null ? null : reachable.LastOrDefault(node => node.IsHealthy && node.Report.Name == leader);
+        LeaderTerm = leader is null ? LeaderTerm : term;
+        HasHealthyNode = reachable.Length > 0;
+        NodeEndpoint[] heard = [.. reachable.Where(node => node.HasResponded)];
+        SetState(reachable.Length == 0 ? RaftStoreConnectionState.Disconnected
+            : heard.Length == 0 ? State
+            : leader is null && heard.Any(node => node.Report.Name is not null) ? RaftStoreConnectionState.NoLeader : RaftStoreConnectionState.Connected);
+    }
+
+    private void SetState(RaftStoreConnectionState state)
+    {
+        if (state != State)
+        {
+            RaftStoreStateChangedEventArgs change = new(State, state);
+            State = state;
+            _events = _events.ContinueWith(
+                _ =>
+                {
+                    ClientLog.StateChanged(context.Log, state == RaftStoreConnectionState.Connected ? LogLevel.Information : LogLevel.Warning, state);
+                    StateChanged?.Invoke(change);
+                },
+                TaskScheduler.Default);
+        }
+    }
 }

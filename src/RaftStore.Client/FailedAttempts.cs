@@ -11,9 +11,6 @@ internal sealed class FailedAttempts
     /// <summary>Whether an earlier attempt may have reached a node and has an unknown outcome.</summary>
     public bool MayHaveBeenReceived { get; private set; }
 
-    /// <summary>How many attempts failed.</summary>
-    public int Attempts { get; private set; }
-
     /// <summary>Whether no node of the cluster accepted a connection in this round.</summary>
     public bool AllUnreachableThisRound { get; private set; } = true;
 
@@ -31,7 +28,6 @@ internal sealed class FailedAttempts
 
     public void Add(Uri endpoint, AttemptResult attempt)
     {
-        Attempts++;
         _last = attempt;
         _lastEndpoint = endpoint;
         AllUnreachableThisRound &= !attempt.MayHaveBeenSent || attempt.Response is { IsOfAnotherCluster: true };
@@ -42,9 +38,8 @@ internal sealed class FailedAttempts
             return;
         }
 
-        response.Attempts = Attempts;
         _lastResponse = response;
-        MayHaveBeenReceived |= response.Outcome == Outcome.Unknown;
+        MayHaveBeenReceived |= response.Outcome != WriteOutcome.NotApplied;
         SlowestRefusal = response.Elapsed < SlowestRefusal ? SlowestRefusal : response.Elapsed;
         if (response.Status == 429 && response.RetryAfter() is { } delay && !(RetryAfterThisRound >= delay))
         {
@@ -52,24 +47,19 @@ internal sealed class FailedAttempts
         }
     }
 
-    /// <summary>Creates the exception for a write that got no response but may have reached a node.</summary>
-    public RaftStoreException UnknownOutcome() => NoResponse(Outcome.Unknown);
-
     /// <summary>Creates the exception for a call that will not be retried. The outcome is "not applied", unless a write attempt may have succeeded.</summary>
-    public RaftStoreException GiveUp(ApiRequest? call = null) => call is { IsWrite: true } && MayHaveBeenReceived ? NoResponse(Outcome.Unknown)
-        : _lastResponse is { } response ? response.ToException() : NoResponse(Outcome.NotApplied);
-
-    private RaftStoreException NoResponse(Outcome outcome)
+    public RaftStoreException GiveUp(Call call)
     {
-        string detail = outcome == Outcome.Unknown
+        if (call.Outcome == WriteOutcome.NotApplied && _lastResponse is { } response)
+        {
+            return response.ToException();
+        }
+
+        string detail = call.Outcome == WriteOutcome.Unknown
             ? $"{NameOf(_lastEndpoint!)} {_last.Response?.Problem.Detail ?? _last.Describe()}"
             : string.Join("; ", _noResponse.GroupBy(one => one.Value, one => NameOf(one.Key)).Select(group => $"{string.Join(", ", group)} {group.Key}"));
-        return new RaftStoreException(outcome, detail, _last.Error)
-        {
-            Detail = detail,
-            Endpoint = _lastEndpoint,
-            Attempts = Attempts,
-        };
+        RaftStoreErrorCode code = _last.Response?.Code ?? (_last.TimedOut ? RaftStoreErrorCode.Timeout : RaftStoreErrorCode.Unreachable);
+        return new RaftStoreException(code, call.Outcome, detail, _last.Error) { Detail = detail, Endpoint = _lastEndpoint, Attempts = call.Attempts };
     }
 
     /// <summary>The endpoint's host and port. Even a default port is shown, because the caller may have forgotten to specify the port.</summary>

@@ -36,7 +36,7 @@ public sealed class FaultsClient
 
     // Fault requests are idempotent, so they are sent as reads, which can always be retried.
     private async Task<NodeFaults> SendAsync(ApiRequest call, CancellationToken cancellationToken) =>
-        (await _runner.RunAsync(call, cancellationToken)).Read(ApiJson.Default.NodeFaults);
+        (await _runner.RunAsync(call, cancellationToken).ConfigureAwait(false)).Read(ApiJson.Default.NodeFaults);
 }
 
 /// <summary>A change of one node's faults. Faults that are not specified remain unchanged.</summary>

@@ -1,96 +1,213 @@
 namespace RaftStore.Client;
 
-/// <summary>A lease that this process renews. Disposing of this object revokes the lease, which deletes its keys.</summary>
-public sealed class HeldLease : IAsyncDisposable
+/// <summary>A lease that this process renews: a plain lease, or a claim on a lock. It can be lost only after <see cref="TryActivateAsync"/>. Before that,
+/// nobody relies on it, and only the server decides when it has ended.</summary>
+/// <remarks>Thread-safe. The TTL is counted from when a renewal was sent, because the server cannot have applied the renewal earlier.</remarks>
+internal sealed class HeldLease : ILeaseHandle
 {
-    private readonly LeasesClient _leases;
-    private readonly Lease _lease;
-    private readonly CancellationTokenSource _lost = new();
-    private readonly CancellationTokenSource _stop = new();
-    private readonly Task _renewing;
+    /// <summary>A lease is lost this fraction of its TTL before it could expire. The margin covers clock drift, and gives the holder time to stop.</summary>
+    private const double Margin = 0.05;
 
-    internal HeldLease(LeasesClient leases, Lease lease, long grantedAt)
+    /// <summary>The time that a lease should have left at any moment: the longest election at the server's defaults, and the time to find its winner.</summary>
+    private static readonly TimeSpan FailoverTime = TimeSpan.FromSeconds(3);
+
+    private static readonly TimeSpan MinInterval = TimeSpan.FromMilliseconds(100);
+    private static readonly TimeSpan MaxInterval = TimeSpan.FromHours(1);
+
+    /// <summary>How long a release waits for the callbacks of <see cref="Lost"/>.</summary>
+    private static readonly TimeSpan CallbackTimeout = TimeSpan.FromSeconds(1);
+
+    private readonly object _gate = new();
+    private readonly ClientContext _context;
+    private readonly RequestRunner _runner;
+    private readonly LeaseKeeper _keeper;
+    private readonly TimeSpan _ttl;
+    private readonly CancellationTokenSource _lost = new();
+    private readonly Lazy<Task> _release;
+    private readonly ITimer _timer;
+    private TimeSpan _renewedAt;
+    private bool _isActive;
+    private bool _isRenewing;
+    private bool _hasEnded;
+
+    /// <param name="sentAt">When the request that created the lease was first sent.</param>
+    public HeldLease(ClientContext context, RequestRunner runner, LeaseKeeper keeper, long id, TimeSpan ttl, TimeSpan sentAt)
     {
-        _leases = leases;
-        _lease = lease;
-        _renewing = Task.Run(() => RenewAsync(grantedAt));
+        (_context, _runner, _keeper, Id, _ttl, _renewedAt) = (context, runner, keeper, id, ttl, sentAt);
+        _release = new Lazy<Task>(ReleaseAsync);
+        _timer = context.CreateTimer(() => _ = RenewInBackgroundAsync());
+        Schedule(TimeSpan.Zero);
     }
 
-    /// <summary>The lease's id, for <see cref="PutOptions.Lease"/>.</summary>
-    public long Id => _lease.Id;
+    public long Id { get; }
 
-    /// <summary>Cancelled when the lease ends, or when no renewal succeeds in time. The lease's keys are then already deleted, or soon will be.</summary>
-    public CancellationToken Lost => _lost.Token;
-
-    /// <summary>Stops renewing, and revokes the lease. If no node responds, the lease expires after its time to live.</summary>
-    public async ValueTask DisposeAsync()
+    public CancellationToken Lost
     {
-        if (_stop.IsCancellationRequested)
+        get
         {
-            return;
-        }
+            // After a pause of this process, the caller may run before the keeper's thread does.
+            if (Remaining <= TimeSpan.Zero)
+            {
+                Lose("it could not be renewed in time");
+                _ = CancelLostAsync();
+            }
 
-        await _stop.CancelAsync();
-#pragma warning disable VSTHRD003 // This object started it.
-        await _renewing;
-#pragma warning restore VSTHRD003
+            return _lost.Token;
+        }
+    }
+
+    /// <summary>The time until the lease is lost. It is unlimited until the lease is active.</summary>
+    public TimeSpan Remaining
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return _isActive ? _renewedAt + (_ttl * (1 - Margin)) - _context.Now : TimeSpan.MaxValue;
+            }
+        }
+    }
+
+    /// <summary>Makes the lease ready for its holder, with at least half of its TTL left. That may need a renewal.</summary>
+    /// <returns>False if the lease has ended.</returns>
+    public async ValueTask<bool> TryActivateAsync(CancellationToken caller)
+    {
+        for (TimeSpan deadline = _context.Now + _context.Options.Timeout; ; await RenewAsync(caller).ConfigureAwait(false))
+        {
+            lock (_gate)
+            {
+                _isActive = !_hasEnded && _context.Now - _renewedAt <= _ttl / 2;
+                if (_isActive || _hasEnded)
+                {
+                    Schedule(TimeSpan.Zero);
+                    return _isActive;
+                }
+            }
+
+            if (_context.Now >= deadline)
+            {
+                throw new RaftStoreException(RaftStoreErrorCode.Timeout, WriteOutcome.NotApplied, $"Renewals take too long for a TTL of {_ttl}.");
+            }
+        }
+    }
+
+    /// <summary>Stops renewing, and cancels <see cref="Lost"/> on a new thread. So callbacks run even if the thread pool is starved, and may block.</summary>
+    public void Lose(string reason)
+    {
+        if (TryEnd(out bool wasActive))
+        {
+            new Thread(() => _context.RunCallback(nameof(Lost), _lost.Cancel)) { IsBackground = true, Name = "raftstore-lost" }.UnsafeStart();
+            if (wasActive)
+            {
+                RaftStoreTelemetry.LeasesLost.Add(1);
+                ThreadPool.UnsafeQueueUserWorkItem(_ => ClientLog.LeaseLost(_context.Log, Id, reason), state: null);
+            }
+        }
+    }
+
+    /// <summary>Cancels <see cref="Lost"/>, and then revokes the lease. If no node responds soon, the revocation continues in the background.</summary>
+    public async ValueTask DisposeAsync() => await _release.Value.WaitAsync(LeaseKeeper.ReleaseTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+
+    private bool TryEnd(out bool wasActive)
+    {
+        lock (_gate)
+        {
+            bool isFirst = !_hasEnded;
+            (wasActive, _hasEnded) = (_isActive, true);
+            _timer.Dispose();
+            return isFirst;
+        }
+    }
+
+    private async Task ReleaseAsync()
+    {
+        TryEnd(out _);
+        await CancelLostAsync().WaitAsync(CallbackTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         try
         {
-            await _leases.RevokeAsync(Id);
+            ApiResponse response = await _runner.RunAsync(LeaseClient.Release(Id), CancellationToken.None).ConfigureAwait(false);
+            _ = response.Code == RaftStoreErrorCode.LeaseNotFound ? response : response.EnsureSuccess();
         }
-        catch (RaftStoreException)
+        catch (Exception e)
         {
-            // The lease is no longer renewed, so it expires by itself.
+            ClientLog.RevokeFailed(_context.Log, Id, e);
         }
 
-        _stop.Dispose();
-        _lost.Dispose();
+        _keeper.Remove(this);
     }
 
-    /// <summary>Renews three times per TTL. To be safe, the TTL is counted from when the renewal was sent, not from the response.</summary>
-    private async Task RenewAsync(long renewedAt)
+    /// <summary>Cancels <see cref="Lost"/> at once, and runs its callbacks on the thread pool.</summary>
+    private async Task CancelLostAsync()
     {
-        TimeProvider time = TimeProvider.System;
-        TimeSpan delay = _lease.Ttl / 3;
-        while (!_stop.IsCancellationRequested)
+        try
         {
-            TimeSpan left = _lease.Ttl - time.GetElapsedTime(renewedAt);
-            if (left <= TimeSpan.Zero)
+            await _lost.CancelAsync().ConfigureAwait(false);
+        }
+        catch (AggregateException e)
+        {
+            ClientLog.CallbackFailed(_context.Log, nameof(Lost), e);
+        }
+    }
+
+    /// <summary>Sets the timer. A lease is renewed three times per TTL, and more often if an active lease would otherwise not survive an election.</summary>
+    private void Schedule(TimeSpan atLeast)
+    {
+        lock (_gate)
+        {
+            TimeSpan interval = ClientContext.Min(_ttl / 3, _isActive ? ClientContext.Max(_ttl - FailoverTime, MinInterval) : MaxInterval);
+            if (!_hasEnded && !_isRenewing)
             {
-                await _lost.CancelAsync();
+                _timer.Change(ClientContext.Max(_renewedAt + ClientContext.Min(interval, MaxInterval) - _context.Now, atLeast), Timeout.InfiniteTimeSpan);
+            }
+        }
+    }
+
+    private async Task RenewInBackgroundAsync()
+    {
+        lock (_gate)
+        {
+            if (_isRenewing || _hasEnded)
+            {
                 return;
             }
 
-            await Task.Delay(delay < left ? delay : left, _stop.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-            long sentAt = time.GetTimestamp();
-            switch (await TryRenewAsync(_lease.Ttl - time.GetElapsedTime(renewedAt)))
-            {
-                case true:
-                    renewedAt = sentAt;
-                    delay = _lease.Ttl / 3;
-                    break;
-                case false:
-                    await _lost.CancelAsync();
-                    return;
-                default:
-                    delay = _lease.Ttl / 20;
-                    break;
-            }
+            _isRenewing = true;
+        }
+
+        TimeSpan pause = TimeSpan.Zero;
+        try
+        {
+            await RenewAsync(_lost.Token).ConfigureAwait(false);
+        }
+        catch (Exception e)
+        {
+            // A refusal is repeated too, because credentials and permissions may be mended in time.
+            pause = ClientContext.Min(ClientContext.Max(_ttl / 20, MinInterval), FailoverTime);
+            ClientLog.BackgroundFailed(_context.Log, "keepalive", e);
+        }
+
+        lock (_gate)
+        {
+            _isRenewing = false;
+            Schedule(pause);
         }
     }
 
-    /// <returns>False if the lease has ended; null if no node responded.</returns>
-    private async Task<bool?> TryRenewAsync(TimeSpan atMost)
+    private async Task RenewAsync(CancellationToken cancellationToken)
     {
-        using CancellationTokenSource limit = CancellationTokenSource.CreateLinkedTokenSource(_stop.Token);
-        limit.CancelAfter(atMost > TimeSpan.Zero ? atMost : TimeSpan.Zero);
-        try
+        TimeSpan sentAt = _context.Now;
+        ApiRequest request = LeaseClient.KeepAlive(Id) with { IsBackground = true, AttemptTimeout = _ttl / 4 };
+        ApiResponse response = await _runner.RunAsync(request, cancellationToken).ConfigureAwait(false);
+        if (response.Code == RaftStoreErrorCode.LeaseNotFound)
         {
-            return await _leases.KeepAliveAsync(Id, limit.Token) is not null;
+            Lose("it has expired, or somebody revoked it");
+            return;
         }
-        catch (Exception exception) when (exception is RaftStoreException or OperationCanceledException)
+
+        response.Read(ApiJson.Default.LeaseInfo);
+        lock (_gate)
         {
-            return null;
+            _renewedAt = ClientContext.Max(_renewedAt, sentAt);
         }
     }
 }

@@ -1,145 +1,203 @@
 using System.Diagnostics;
 using System.Net;
 using System.Net.Http.Headers;
+using System.Runtime.CompilerServices;
 
 namespace RaftStore.Client;
 
 /// <summary>Sends one attempt to one endpoint and reports how it ended. Owns the connections.</summary>
-/// <remarks>Thread-safe.</remarks>
+/// <remarks>Thread-safe. Short requests use HTTP/1.1, which costs less CPU time. Watches, lock waits and renewals share HTTP/2 connections.</remarks>
 internal sealed class HttpTransport : IDisposable
 {
-    private readonly HttpMessageInvoker _http;
-    private readonly int _maxResponseBytes;
-    private readonly AuthenticationHeaderValue? _authorization;
-    private volatile string? _clusterId;
+    /// <summary>More concurrent requests than this wait for a connection. Renewals and probes use other pools, so they never wait behind them.</summary>
+    private const int MaxConnectionsPerNode = 256;
 
-    public HttpTransport(RaftStoreClientOptions options)
+    private static readonly UriCreationOptions AsWritten = new() { DangerousDisablePathAndQueryCanonicalization = true };
+
+    private readonly ClientContext _context;
+    private readonly ConnectionPool _short;
+    private readonly ConnectionPool _control;
+    private readonly List<ConnectionPool> _shared = [];
+    private volatile string? _clusterId;
+    private bool _isDisposed;
+
+    public HttpTransport(ClientContext context)
     {
-        _maxResponseBytes = options.MaxResponseBytes;
-        _clusterId = options.ClusterId;
-        _authorization = options.Authorization;
-        var handler = new SocketsHttpHandler
-        {
-            AllowAutoRedirect = false,
-            UseProxy = false,
-            UseCookies = false,
-            AutomaticDecompression = DecompressionMethods.None,
-            ConnectTimeout = options.ConnectTimeout,
-            PooledConnectionIdleTimeout = TimeSpan.FromSeconds(60),
-            ActivityHeadersPropagator = null,
-        };
-        handler.SslOptions = options.Tls ?? handler.SslOptions;
-        _http = new HttpMessageInvoker(handler);
+        _context = context;
+        _clusterId = context.Options.ClusterId;
+        context.Options.Tls ??= PemFiles.Read(context.Options);
+        _short = new ConnectionPool(context.Options, MaxConnectionsPerNode);
+        _shared.Add(_control = new ConnectionPool(context.Options, int.MaxValue));
     }
 
     /// <summary>The cluster id to send; null while unknown. Requests that target a specific node omit it.</summary>
-    public string? ClusterId
+    public string? ClusterId => _clusterId;
+
+    /// <summary>Pins the client to a cluster, unless it is pinned already.</summary>
+    public void Learn(string? clusterId) => Interlocked.CompareExchange(ref _clusterId, clusterId, null);
+
+    public void Dispose()
     {
-        get => _clusterId;
-        set => _clusterId = value;
-    }
-
-    public void Dispose() => _http.Dispose();
-
-    /// <summary>Sends the request once. Errors are returned, not thrown.</summary>
-    public async Task<AttemptResult> SendAsync(Uri endpoint, ApiRequest call, CancellationToken cancellationToken)
-    {
-        using HttpRequestMessage request = Request(endpoint, call);
-        SendTrackingContent? content = call.IsWrite || !call.Body.IsEmpty ? new SendTrackingContent(call.Body) : null;
-        request.Content = content;
-        if (content is not null && call.ContentType is { } contentType)
+        lock (_shared)
         {
-            content.Headers.TryAddWithoutValidation("Content-Type", contentType);
-        }
-
-        if (call.Condition is { } condition)
-        {
-            request.Headers.TryAddWithoutValidation(condition.Name, condition.Value);
-        }
-
-        if (call.IdempotencyKey is { } key)
-        {
-            request.Headers.TryAddWithoutValidation("Idempotency-Key", key);
-        }
-
-        if (call.Fence is { } fence)
-        {
-            request.Headers.TryAddWithoutValidation("RaftStore-Fence", fence.ToString());
-        }
-
-        long startedAt = Stopwatch.GetTimestamp();
-        try
-        {
-            using HttpResponseMessage message = await _http.SendAsync(request, cancellationToken);
-            ApiResponse response = await ApiResponse.ReadAsync(message, call, endpoint, _maxResponseBytes, cancellationToken);
-            response.Elapsed = Stopwatch.GetElapsedTime(startedAt);
-            return new AttemptResult(response);
-        }
-        catch (Exception e) when (e is HttpRequestException or IOException or OperationCanceledException)
-        {
-            return new AttemptResult(e, content?.Began ?? !NeverConnected(e), e is OperationCanceledException);
+            _isDisposed = true;
+            _shared.ForEach(pool => pool.Dispose());
+            _short.Dispose();
         }
     }
 
-    /// <summary>Sends the request once. If the status is 200, the caller reads the body and disposes of the message.</summary>
-    /// <returns>The response message if the status is 200; otherwise null and the result of the attempt.</returns>
-    public async Task<(HttpResponseMessage? Message, AttemptResult Attempt)> BeginAsync(Uri endpoint, ApiRequest call, CancellationToken cancellationToken)
+    /// <summary>Sends the request once, and ends the attempt unless the response is a stream. Errors are returned, not thrown.</summary>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    public async ValueTask<AttemptResult> SendAsync(NodeEndpoint node, Attempt attempt)
     {
-        using HttpRequestMessage request = Request(endpoint, call);
+        Call call = attempt.Call;
+        ApiRequest request = call.Request;
+        SendTrackingContent? content = request.IsWrite || !request.Body.IsEmpty ? new SendTrackingContent(request.Body) : null;
         HttpResponseMessage? message = null;
         try
         {
-            message = await _http.SendAsync(request, cancellationToken);
-            if (message.StatusCode == HttpStatusCode.OK)
+            message = await (request.IsMultiplexed ? SendMultiplexedAsync(node, attempt)
+                : (request.IsBackground ? _control : _short).Http.SendAsync(Create(node, call, content), attempt.Token)).ConfigureAwait(false);
+
+            // The node is responding, so only the call's own timeout applies to the body.
+            attempt.Limit = call.Deadline;
+            Stream body = await message.Content.ReadAsStreamAsync(attempt.Token).ConfigureAwait(false);
+            if (request.Stream != StreamKind.None && message.StatusCode == HttpStatusCode.OK)
             {
-                return (message, default);
+                (attempt.IsStreaming, attempt.Limit) = (true, TimeSpan.MaxValue);
+                return new AttemptResult(new ApiResponse(call, node, message, []) { Stream = new ResponseStream(_context, attempt, message, body) });
             }
 
-            ApiResponse response = await ApiResponse.ReadAsync(message, call, endpoint, _maxResponseBytes, cancellationToken);
-            message.Dispose();
-            return (null, new AttemptResult(response));
+            byte[] bytes;
+            if (LengthOf(message) is { } length)
+            {
+                bytes = new byte[CheckLength(length)];
+                await body.ReadExactlyAsync(bytes, attempt.Token).ConfigureAwait(false);
+            }
+            else
+            {
+                bytes = await ReadToEndAsync(body, attempt.Token).ConfigureAwait(false);
+            }
+
+            return new AttemptResult(new ApiResponse(call, node, message, bytes) { Elapsed = _context.Now - attempt.StartedAt });
         }
-        catch (Exception e) when (e is HttpRequestException or IOException or OperationCanceledException)
+        catch (Exception e)
         {
-            message?.Dispose();
-            return (null, new AttemptResult(e, !NeverConnected(e), e is OperationCanceledException));
+            // A user's handler may throw anything.
+            bool mayHaveBeenSent = message is not null || (content?.Began ?? !AttemptResult.NeverConnected(e, attempt.IsCancellationRequested));
+            return new AttemptResult(e, mayHaveBeenSent, attempt.IsCancellationRequested);
+        }
+        finally
+        {
+            if (!attempt.IsStreaming)
+            {
+                message?.Dispose();
+                attempt.End();
+            }
         }
     }
 
-    private static bool NeverConnected(Exception error) => error is HttpRequestException
-    {
-        HttpRequestError: HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError or HttpRequestError.SecureConnectionError,
-    };
+    private static long? LengthOf(HttpResponseMessage message) =>
+        message.Content.Headers.NonValidated.TryGetValues("Content-Length", out HeaderStringValues text)
+        && long.TryParse(text.ToString(), NumberStyles.None, CultureInfo.InvariantCulture, out long length) ? length : null;
 
-    private HttpRequestMessage Request(Uri endpoint, ApiRequest call)
+    private long CheckLength(long length) =>
+        length <= _context.Options.MaxResponseBytes ? length : throw new InvalidDataException("sent more than MaxResponseBytes");
+
+    private async Task<byte[]> ReadToEndAsync(Stream body, CancellationToken cancellationToken)
     {
-        var uri = new Uri(
-            endpoint.GetLeftPart(UriPartial.Authority) + call.Target,
-            new UriCreationOptions { DangerousDisablePathAndQueryCanonicalization = true });
-        var request = new HttpRequestMessage(call.Method, uri)
+        byte[] bytes = new byte[256];
+        int length = 0;
+        for (int count; (count = await body.ReadAsync(bytes.AsMemory(length), cancellationToken).ConfigureAwait(false)) > 0;)
         {
-            Version = HttpVersion.Version11,
-            VersionPolicy = HttpVersionPolicy.RequestVersionExact,
-        };
-        request.Headers.Authorization = _authorization;
-        if (call.Accept is { } accept)
-        {
-            request.Headers.Accept.ParseAdd(accept);
+            if (CheckLength(length += count) == bytes.Length)
+            {
+                Array.Resize(ref bytes, (int)Math.Min(2L * length, Array.MaxLength));
+            }
         }
 
-        if (call.OnlyEndpoint is null && ClusterId is { } cluster)
+        return bytes[..length];
+    }
+
+    /// <summary>Tries HTTP/2 first. Without TLS there is no negotiation, so a failure of the first attempts means that a proxy needs HTTP/1.1.</summary>
+    private async Task<HttpResponseMessage> SendMultiplexedAsync(NodeEndpoint node, Attempt attempt)
+    {
+        HttpMessageInvoker http = (attempt.Call.Request.IsLongRunning ? attempt.Pool = EnterPool() : _control).Http;
+        if (_context.Options.UseHttp2 && node.SpeaksHttp2 != false)
         {
-            request.Headers.TryAddWithoutValidation(ApiResponse.ClusterHeader, cluster);
+            HttpRequestMessage request = Create(node, attempt.Call, content: null);
+            request.Version = HttpVersion.Version20;
+            request.VersionPolicy = node.Address.Scheme == Uri.UriSchemeHttps ? HttpVersionPolicy.RequestVersionOrLower : HttpVersionPolicy.RequestVersionExact;
+            try
+            {
+                HttpResponseMessage multiplexed = await http.SendAsync(request, attempt.Token).ConfigureAwait(false);
+                node.SpeaksHttp2 = true;
+                return multiplexed;
+            }
+            catch (HttpRequestException e) when (node.SpeaksHttp2 != true && !AttemptResult.NeverConnected(e, isCancelled: false))
+            {
+                // The node may also have died just now. HTTP/1.1 then fails too, and nothing is concluded.
+            }
         }
 
-        return request;
+        HttpResponseMessage message = await http.SendAsync(Create(node, attempt.Call, content: null), attempt.Token).ConfigureAwait(false);
+        node.SpeaksHttp2 ??= false;
+        return message;
+    }
+
+    private ConnectionPool EnterPool()
+    {
+        lock (_shared)
+        {
+            ObjectDisposedException.ThrowIf(_isDisposed, this);
+            ConnectionPool? pool;
+            while ((pool = _shared.Find(shared => shared.TryEnter())) is null)
+            {
+                _shared.Add(new ConnectionPool(_context.Options, int.MaxValue));
+            }
+
+            return pool;
+        }
+    }
+
+    private HttpRequestMessage Create(NodeEndpoint node, Call call, HttpContent? content)
+    {
+        ApiRequest request = call.Request;
+        HttpRequestMessage message = new(request.Method, new Uri(node.Origin + request.Target, AsWritten)) { Content = content };
+        HttpRequestHeaders headers = message.Headers;
+        Add(headers, ApiResponse.ClusterHeader, request.OnlyEndpoint is null ? ClusterId : null);
+        Add(headers, "Authorization", call.Authorization);
+        Add(headers, "Accept", request.Accept);
+        Add(headers, "Idempotency-Key", call.IdempotencyKey);
+        Add(headers, "RaftStore-Session-Ack", call.SessionWrite is { Ack: > 0 and var ack } ? ack.ToString(CultureInfo.InvariantCulture) : null);
+        Add(headers, "RaftStore-Fence", request.Fence?.ToString());
+        if (request.Condition is { } condition)
+        {
+            Add(headers, condition.Name, condition.Value);
+        }
+
+        if (content is not null && request.ContentType is { } contentType)
+        {
+            Add(content.Headers, "Content-Type", contentType);
+        }
+
+        if (!request.IsBackground && Activity.Current is { IdFormat: ActivityIdFormat.W3C } activity)
+        {
+            // The server uses no baggage, so only the trace context is sent.
+            Add(headers, "traceparent", activity.Id);
+            Add(headers, "tracestate", activity.TraceStateString is { } state && !state.AsSpan().ContainsAnyExceptInRange(' ', '~') ? state : null);
+        }
+
+        return message;
+
+        static void Add(HttpHeaders headers, string name, string? value) => _ = value is not null && headers.TryAddWithoutValidation(name, value);
     }
 }
 
 /// <summary>The body of one write attempt. It tracks whether sending has started, because an unsent write is safe to retry.</summary>
-/// <remarks>This class relies on two behaviors of <see cref="SocketsHttpHandler"/>, both covered by tests. First, the handler buffers the request headers until
-/// the content is serialized, so nothing is sent while <see cref="Began"/> is false. Second, if a pooled connection is dead, the handler resends only requests
-/// without content. A DELETE is given empty content so that the handler never resends it.</remarks>
+/// <remarks>This class relies on two behaviors of <see cref="SocketsHttpHandler"/> over HTTP/1.1, both covered by tests. First, the handler buffers the headers
+/// until the content is serialized, so nothing is sent while <see cref="Began"/> is false. Second, if a pooled connection is dead, the handler resends only
+/// requests without content. A DELETE is given empty content so that the handler never resends it.</remarks>
 internal sealed class SendTrackingContent(ReadOnlyMemory<byte> body) : HttpContent
 {
     private volatile bool _began;
@@ -150,10 +208,10 @@ internal sealed class SendTrackingContent(ReadOnlyMemory<byte> body) : HttpConte
     protected override Task SerializeToStreamAsync(Stream stream, TransportContext? context) =>
         SerializeToStreamAsync(stream, context, CancellationToken.None);
 
-    protected override async Task SerializeToStreamAsync(Stream stream, TransportContext? context, CancellationToken cancellationToken)
+    protected override Task SerializeToStreamAsync(Stream stream, TransportContext? context, CancellationToken cancellationToken)
     {
         _began = true;
-        await stream.WriteAsync(body, cancellationToken);
+        return stream.WriteAsync(body, cancellationToken).AsTask();
     }
 
     protected override bool TryComputeLength(out long length)

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.Buffers.Text;
 using System.Text;
 using System.Text.Unicode;
 
@@ -24,14 +23,14 @@ internal static class KeyEncoding
             throw new ArgumentException("A key has at least one byte.", nameof(key));
         }
 
-        return IsPlain(key) ? $"/v1/kv/{PercentEncode(key)}" : $"/v1/kv?key64={Base64Url.EncodeToString(key)}";
+        return IsPlain(key) ? $"/v1/kv/{PercentEncode(key)}" : $"/v1/kv?key64={ToBase64Url(key)}";
     }
 
     /// <summary>Encodes bytes as a query value. Also returns the suffix for the parameter's name: "64" for base64url, otherwise empty.</summary>
     public static (string Suffix, string Value) QueryValue(ReadOnlySpan<byte> bytes) =>
         IsPlain(bytes) || IsPlainButForATrailingSlash(bytes)
             ? ("", PercentEncode(bytes))
-            : ("64", Base64Url.EncodeToString(bytes));
+            : ("64", ToBase64Url(bytes));
 
     /// <summary>Whether this key reaches the server unchanged in the plain form.</summary>
     public static bool IsPlain(ReadOnlySpan<byte> key)
@@ -65,6 +64,8 @@ internal static class KeyEncoding
     /// <summary>Prefixes usually end in a slash. That is safe in a query, because proxies change segments only in a path.</summary>
     private static bool IsPlainButForATrailingSlash(ReadOnlySpan<byte> bytes) =>
         bytes.Length > 1 && bytes[^1] == (byte)'/' && IsPlain(bytes[..^1]);
+
+    private static string ToBase64Url(ReadOnlySpan<byte> bytes) => Convert.ToBase64String(bytes).TrimEnd('=').Replace('+', '-').Replace('/', '_');
 
     private static bool IsFoldedSegment(ReadOnlySpan<byte> segment) =>
         segment.IsEmpty || segment.SequenceEqual("."u8) || segment.SequenceEqual(".."u8);

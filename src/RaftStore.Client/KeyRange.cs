@@ -1,68 +1,78 @@
-using System.Text;
-
 namespace RaftStore.Client;
 
 /// <summary>A range of keys in byte order.</summary>
-/// <remarks>The bytes are not copied: do not change them during a call.</remarks>
-public readonly struct KeyRange
+public readonly record struct KeyRange
 {
-    private readonly bool _isPrefix;
-    private readonly ReadOnlyMemory<byte> _start;
-    private readonly ReadOnlyMemory<byte> _end;
+    private readonly RangeKind _kind;
 
-    private KeyRange(bool isPrefix, ReadOnlyMemory<byte> start, ReadOnlyMemory<byte> end)
+    private KeyRange(RangeKind kind, StoreBytes start, StoreBytes end) => (_kind, Start, End) = (kind, start, end);
+
+    private enum RangeKind
     {
-        _isPrefix = isPrefix;
-        _start = start;
-        _end = end;
+        Bounds,
+        Prefix,
+        Key,
     }
 
     /// <summary>The range of all keys. Delete operations reject this range.</summary>
     public static KeyRange All => default;
 
-    /// <summary>The keys that begin with <paramref name="prefix"/>; an empty prefix is every key.</summary>
-    public static KeyRange Prefix(ReadOnlyMemory<byte> prefix) => new(isPrefix: true, prefix, default);
+    /// <summary>The lowest key of the range; empty for no limit.</summary>
+    public StoreBytes Start { get; }
 
-    /// <summary>The keys that begin with the UTF-8 form of <paramref name="prefix"/>.</summary>
-    public static KeyRange Prefix(string prefix) => Prefix(Encoding.UTF8.GetBytes(prefix));
-
-    /// <summary>The keys from <paramref name="start"/> up to but excluding <paramref name="end"/>. An empty bound means no limit.</summary>
-    public static KeyRange Between(ReadOnlyMemory<byte> start, ReadOnlyMemory<byte> end) => new(isPrefix: false, start, end);
+    /// <summary>The first key after the range; empty for no limit.</summary>
+    public StoreBytes End { get; }
 
     /// <summary>Whether the range holds every key.</summary>
-    public bool IsEverything => _start.IsEmpty && _end.IsEmpty;
+    public bool IsEverything => Start.IsEmpty && End.IsEmpty;
+
+    internal bool IsOneKey => _kind == RangeKind.Key;
+
+    /// <summary>The keys that begin with <paramref name="prefix"/>; an empty prefix is every key.</summary>
+    public static KeyRange Prefix(StoreBytes prefix)
+    {
+        // The range ends at the prefix with its last byte incremented. Trailing 0xFF bytes cannot be incremented, so they are removed first.
+        ReadOnlySpan<byte> stem = prefix.Span.TrimEnd(byte.MaxValue);
+        return prefix.IsEmpty ? All : new(RangeKind.Prefix, prefix, stem.IsEmpty ? [] : (byte[])[.. stem[..^1], (byte)(stem[^1] + 1)]);
+    }
+
+    /// <summary>The keys from <paramref name="start"/> up to but excluding <paramref name="end"/>. An empty bound means no limit.</summary>
+    public static KeyRange Between(StoreBytes start, StoreBytes end) => new(RangeKind.Bounds, start, end);
+
+    /// <summary>One key.</summary>
+    /// <exception cref="ArgumentException">The key is empty.</exception>
+    public static KeyRange Only(StoreBytes key) =>
+        key.IsEmpty ? throw new ArgumentException("A key has at least one byte.", nameof(key)) : new(RangeKind.Key, key, Successor(key));
 
     /// <summary>The part of the range that follows the given key, in the direction of the listing.</summary>
-    internal KeyRange After(ReadOnlyMemory<byte> key, bool reverse)
-    {
-        if (reverse)
-        {
-            return Between(_start, key);
-        }
+    internal KeyRange After(StoreBytes key, bool reverse) => reverse ? Between(Start, key) : Between(Successor(key), End);
 
-        // A prefix range ends at the prefix with its last byte incremented. Trailing 0xFF bytes cannot be incremented, so they are removed first.
-        ReadOnlySpan<byte> prefix = _isPrefix ? _start.Span.TrimEnd(byte.MaxValue) : [];
-        return Between((byte[])[.. key.Span, 0], prefix.IsEmpty ? _end : (byte[])[.. prefix[..^1], (byte)(prefix[^1] + 1)]);
-    }
+    /// <summary>This range, unless it holds every key.</summary>
+    internal KeyRange ForDeletion(string parameter) =>
+        IsEverything ? throw new ArgumentException("A range deletion needs a prefix, a start or an end.", parameter) : this;
 
-    /// <summary>Sets this range on a transaction's operation.</summary>
+    /// <summary>Sets this range on a transaction's comparison or operation.</summary>
     internal T ApplyTo<T>(T operation)
-        where T : KeySelector
-    {
-        T bounded = _isPrefix && !_start.IsEmpty ? operation with { Prefix = _start } : operation with { Start = _start };
-        return _end.IsEmpty ? bounded : bounded with { End = _end };
-    }
+        where T : KeySelector => _kind switch
+        {
+            RangeKind.Key => operation with { Key = Start.Memory },
+            RangeKind.Prefix => operation with { Prefix = Start.Memory },
+            _ when End.IsEmpty => operation with { Start = Start.Memory },
+            _ => operation with { Start = Start.Memory, End = End.Memory },
+        };
 
     internal void AppendTo(RequestTarget target)
     {
-        if (!_start.IsEmpty)
+        if (!Start.IsEmpty)
         {
-            target.AddBytes(_isPrefix ? "prefix" : "start", _start.Span);
+            target.AddBytes(_kind == RangeKind.Prefix ? "prefix" : "start", Start.Span);
         }
 
-        if (!_end.IsEmpty)
+        if (!End.IsEmpty && _kind != RangeKind.Prefix)
         {
-            target.AddBytes("end", _end.Span);
+            target.AddBytes("end", End.Span);
         }
     }
+
+    private static byte[] Successor(StoreBytes key) => [.. key.Span, 0];
 }

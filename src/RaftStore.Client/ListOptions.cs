@@ -3,13 +3,13 @@ namespace RaftStore.Client;
 /// <summary>What to list, and in which order.</summary>
 public sealed class ListOptions
 {
-    /// <summary>The maximum number of items per page, from 1 to <see cref="MaxPageSize"/>.</summary>
+    /// <summary>The maximum number of entries per page, from 1 to <see cref="MaxPageSize"/>.</summary>
     public int PageSize { get; init; } = MaxPageSize;
 
     /// <summary>The largest page that a server returns.</summary>
     public const int MaxPageSize = 1000;
 
-    /// <summary>The maximum number of items in a listing, at least 1; null for all. <see cref="RaftStoreClient.ListPageAsync"/> ignores it.</summary>
+    /// <summary>The maximum number of entries in a listing, at least 1; null for all. <see cref="RaftStoreClient.ListPageAsync"/> ignores it.</summary>
     public long? Limit { get; init; }
 
     /// <summary>Whether to leave out the values.</summary>
@@ -25,14 +25,19 @@ public sealed class ListOptions
     public ReadConsistency Consistency { get; init; }
 }
 
+/// <summary>A whole listing.</summary>
+/// <param name="Revision">The revision of the listing. To miss no change, watch from this revision plus one.</param>
+/// <param name="Entries">The entries, in the requested order.</param>
+public sealed record ListResult(long Revision, IReadOnlyList<StoreEntry> Entries);
+
 /// <summary>One page of a listing.</summary>
 public sealed class ListPage
 {
     /// <summary>The revision of the listing. It is the same for all pages.</summary>
     public required long Revision { get; init; }
 
-    /// <summary>The items, in the requested order.</summary>
-    public required IReadOnlyList<KvItem> Items { get; init; }
+    /// <summary>The entries, in the requested order.</summary>
+    public required IReadOnlyList<StoreEntry> Entries { get; init; }
 
     /// <summary>The cursor of the next page; null on the last page. Only <see cref="RaftStoreClient.ListPageAsync"/> sets it.</summary>
     public string? Cursor { get; init; }

@@ -5,40 +5,35 @@ namespace RaftStore.Client;
 
 /// <summary>Reads one listing as a stream. If the connection breaks, the listing continues after the last key, at the same revision, on any node.</summary>
 /// <remarks>A node keeps the listed revision readable until the request ends, so streaming works even if the store keeps no history.</remarks>
-internal sealed class ListStream(RaftStoreClientOptions client, ClusterIdGuard cluster, EndpointSet endpoints, KeyRange range, ListOptions options)
+internal static class ListStream
 {
-    private const string MediaType = "application/x-ndjson";
-
     /// <summary>A page ends at this many bytes of keys and values.</summary>
     private const int MaxPageBytes = 4 << 20;
 
-    /// <summary>Maximum number of consecutive connections that break before delivering an item.</summary>
+    /// <summary>Maximum number of consecutive connections that break before delivering an entry.</summary>
     private const int MaxEmptyAttempts = 3;
 
-    private long? _revision = options.Revision;
-    private ReadOnlyMemory<byte> _lastKey;
-    private long _count;
-
-    /// <summary>Returns the items in pages. There is always at least one page, which may be empty.</summary>
-    /// <exception cref="RaftStoreException">No node sent the remaining items in time, or the revision is compacted (status 410).</exception>
-    public async IAsyncEnumerable<ListPage> RunAsync([EnumeratorCancellation] CancellationToken caller)
+    /// <summary>Returns the entries in pages. There is always at least one page, which may be empty.</summary>
+    /// <exception cref="RaftStoreException">No node sent the remaining entries in time, or the revision is compacted.</exception>
+    public static async IAsyncEnumerable<ListPage> RunAsync(
+        RequestRunner runner, KeyRange range, ListOptions options, [EnumeratorCancellation] CancellationToken caller)
     {
-        (List<KvItem> page, long pageBytes) = ([], 0);
+        (List<StoreEntry> page, long pageBytes, long count, long? revision) = ([], 0, 0, options.Revision);
+        (StoreEntry? last, NodeEndpoint? broken) = (null, null);
         for (int emptyAttempts = 1; ; emptyAttempts++)
         {
-            using HttpResponseMessage message = await new StreamOpener(client, cluster, endpoints) { Accept = MediaType }.BeginAsync(Target(), caller);
-            ApiResponse head = ApiResponse.HeadOf(message, new Uri(message.RequestMessage!.RequestUri!.GetLeftPart(UriPartial.Authority)));
-            _revision ??= head.Number("RaftStore-Revision") ?? throw head.Malformed("without the header RaftStore-Revision");
-            using StreamReader body = new(await message.Content.ReadAsStreamAsync(caller));
+            ApiRequest request = Request(last is null ? range : range.After(last.Key, options.Reverse), options, revision, count) with { Avoids = broken };
+            ApiResponse head = await runner.RunAsync(request, caller).ConfigureAwait(false);
+            using StreamReader body = new(head.Stream ?? throw head.ToException());
+            revision ??= head.Revision;
             (string? Text, bool IsBroken) line = default;
-            while (_count != options.Limit && (line = await ReadLineAsync(body, caller)).Text is { } text)
+            while (count != options.Limit && (line = await ReadLineAsync(runner, body, caller).ConfigureAwait(false)).Text is { } text)
             {
-                KvItem item = Parse(text, head);
-                page.Add(item);
-                (_lastKey, _count, emptyAttempts, pageBytes) = (item.Key, _count + 1, 0, pageBytes + item.Key.Length + item.Value.Length);
+                page.Add(last = Parse(text, head));
+                (count, emptyAttempts, pageBytes) = (count + 1, 0, pageBytes + last.Key.Length + last.Value.Length);
                 if (page.Count == options.PageSize || pageBytes >= MaxPageBytes)
                 {
-                    yield return new ListPage { Revision = _revision.Value, Items = page };
+                    yield return new ListPage { Revision = revision.Value, Entries = page };
                     (page, pageBytes) = ([], 0);
                 }
             }
@@ -48,34 +43,32 @@ internal sealed class ListStream(RaftStoreClientOptions client, ClusterIdGuard c
                 break;
             }
 
-            if (emptyAttempts == MaxEmptyAttempts)
-            {
-                throw new RaftStoreException(Outcome.NotApplied, $"{head.Endpoint.Authority} stopped sending after {_count} keys") { Endpoint = head.Endpoint };
-            }
-
-            endpoints.Failed(endpoints.First(prefersLeader: true));
+            string why = $"{head.Endpoint.Authority} stopped sending after {count} keys";
+            broken = emptyAttempts < MaxEmptyAttempts ? head.Node
+                : throw new RaftStoreException(RaftStoreErrorCode.Unreachable, WriteOutcome.NotApplied, why) { Endpoint = head.Endpoint };
         }
 
-        if (page.Count > 0 || _count == 0)
+        if (page.Count > 0 || count == 0)
         {
-            yield return new ListPage { Revision = _revision.Value, Items = page };
+            yield return new ListPage { Revision = revision.Value, Entries = page };
         }
     }
 
-    private static KvItem Parse(string line, ApiResponse head)
+    private static StoreEntry Parse(string line, ApiResponse head)
     {
         try
         {
             return line.StartsWith("{\"error\":", StringComparison.Ordinal)
                 && JsonSerializer.Deserialize(line, ApiJson.Default.ErrorLine) is { Error: var error }
-                ? throw new RaftStoreException(Outcome.NotApplied, RaftStoreException.Describe(error.Status, error.Title, error.Detail, head.Endpoint))
+                ? throw new RaftStoreException(ErrorCodes.Of(error.Status, error.Type), WriteOutcome.NotApplied,
+                    RaftStoreException.Describe(error.Status, error.Title, error.Detail, head.Endpoint))
                 {
                     Status = error.Status,
                     Type = error.Type,
                     Detail = error.Detail,
                     Endpoint = head.Endpoint,
                 }
-                : JsonSerializer.Deserialize(line, ApiJson.Default.KvItem) ?? throw new JsonException("an item is null");
+                : StoreEntry.Of(JsonSerializer.Deserialize(line, ApiJson.Default.KvItem) ?? throw new JsonException("an item is null"));
         }
         catch (JsonException e)
         {
@@ -83,32 +76,32 @@ internal sealed class ListStream(RaftStoreClientOptions client, ClusterIdGuard c
         }
     }
 
-    private string Target()
+    /// <param name="count">How many entries have been read.</param>
+    private static ApiRequest Request(KeyRange rest, ListOptions options, long? revision, long count)
     {
-        RequestTarget target = RequestTarget.Of(_count == 0 ? range : range.After(_lastKey, options.Reverse))
+        RequestTarget target = RequestTarget.Of(rest)
             .AddFlag("keys_only", options.KeysOnly)
             .AddFlag("reverse", options.Reverse)
-            .Add(new ReadOptions { Consistency = options.Consistency, Revision = _revision, MinRevision = _count == 0 ? 0 : _revision!.Value });
-        long? left = options.Limit - _count;
-        return (left <= ListOptions.MaxPageSize ? target.Add("limit", left.Value.ToString(CultureInfo.InvariantCulture)) : target).ToString();
+            .Add(new ReadOptions { Consistency = options.Consistency, Revision = revision, MinRevision = count == 0 ? 0 : revision!.Value });
+        if (options.Limit - count is { } left and <= ListOptions.MaxPageSize)
+        {
+            target.Add("limit", left.ToString(CultureInfo.InvariantCulture));
+        }
+
+        return ApiRequest.Get(target.ToString(), "list", options.Consistency) with { Accept = "application/x-ndjson", Stream = StreamKind.List };
     }
 
     /// <returns>The line. The text is null at the end of the body, or if the connection is broken.</returns>
-    private async ValueTask<(string? Text, bool IsBroken)> ReadLineAsync(StreamReader body, CancellationToken caller)
+    private static async ValueTask<(string? Text, bool IsBroken)> ReadLineAsync(RequestRunner runner, StreamReader body, CancellationToken caller)
     {
-        using var idleTimeout = CancellationTokenSource.CreateLinkedTokenSource(caller);
+        runner.ThrowIfInterrupted(caller);
         try
         {
-            ValueTask<string?> reading = body.ReadLineAsync(idleTimeout.Token);
-            if (!reading.IsCompleted)
-            {
-                idleTimeout.CancelAfter(client.Timeout);
-            }
-
-            return (await reading, false);
+            return (await body.ReadLineAsync(CancellationToken.None).ConfigureAwait(false), false);
         }
-        catch (Exception e) when (e is HttpRequestException or IOException || (e is OperationCanceledException && !caller.IsCancellationRequested))
+        catch (IOException)
         {
+            runner.ThrowIfInterrupted(caller);
             return (null, true);
         }
     }

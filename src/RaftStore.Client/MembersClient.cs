@@ -64,7 +64,7 @@ public sealed class MembersClient
     public async Task<RepairProgress> RepairAsync(string member, bool trustState = false, CancellationToken cancellationToken = default)
     {
         ApiRequest call = ApiRequest.Write(HttpMethod.Post, $"{Target(member)}/repair" + (trustState ? "?trust=true" : ""));
-        return (await _runner.RunAsync(call, cancellationToken)).Read(ApiJson.Default.RepairProgress);
+        return (await _runner.RunAsync(call, cancellationToken).ConfigureAwait(false)).Read(ApiJson.Default.RepairProgress);
     }
 
     /// <summary>Transfers leadership to another voter.</summary>
@@ -74,7 +74,7 @@ public sealed class MembersClient
     public async Task<string> TransferAsync(string? to, CancellationToken cancellationToken = default)
     {
         ApiRequest call = ApiRequest.Write(HttpMethod.Post, "/v1/cluster/transfer").WithJson(new(to), ApiJson.Default.TransferLeadershipRequest);
-        return (await _runner.RunAsync(call, cancellationToken)).Read(ApiJson.Default.TransferLeadershipResponse).Leader ?? "";
+        return (await _runner.RunAsync(call, cancellationToken).ConfigureAwait(false)).Read(ApiJson.Default.TransferLeadershipResponse).Leader ?? "";
     }
 
     /// <summary>Finalizes a rolling upgrade: raises the rules version to the newest that the members support. Older builds cannot run in the cluster
@@ -83,7 +83,8 @@ public sealed class MembersClient
     public async Task<FinalizeUpgradeResponse> FinalizeUpgradeAsync(CancellationToken cancellationToken = default)
     {
         ApiRequest call = ApiRequest.Write(HttpMethod.Post, "/v1/cluster/finalize").WithJson(new(), ApiJson.Default.FinalizeUpgradeRequest);
-        return (await _runner.RunAsync(call with { IsRepeatable = true }, cancellationToken)).Read(ApiJson.Default.FinalizeUpgradeResponse);
+        ApiResponse response = await _runner.RunAsync(call with { IsRepeatable = true }, cancellationToken).ConfigureAwait(false);
+        return response.Read(ApiJson.Default.FinalizeUpgradeResponse);
     }
 
     private static string Forced(bool force) => force ? "?force=true" : "";
@@ -94,5 +95,5 @@ public sealed class MembersClient
         => ChangeAsync(ApiRequest.Write(HttpMethod.Post, target).WithJson(body, ApiJson.Default.AddMemberRequest), cancellationToken);
 
     private async Task<string> ChangeAsync(ApiRequest call, CancellationToken cancellationToken)
-        => (await _runner.RunAsync(call, cancellationToken)).Read(ApiJson.Default.MemberChangeResponse).Id;
+        => (await _runner.RunAsync(call, cancellationToken).ConfigureAwait(false)).Read(ApiJson.Default.MemberChangeResponse).Id;
 }

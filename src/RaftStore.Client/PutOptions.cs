@@ -1,6 +1,6 @@
 namespace RaftStore.Client;
 
-/// <summary>Options of a write.</summary>
+/// <summary>Options of a put.</summary>
 public sealed class PutOptions
 {
     /// <summary>The condition under which the value is written.</summary>
@@ -9,17 +9,33 @@ public sealed class PutOptions
     /// <summary>Whether to return the replaced version.</summary>
     public bool WithPrevious { get; init; }
 
-    /// <summary>A unique key of 1 to 64 visible ASCII characters. With this key, the client can retry safely: the write is applied at most once.</summary>
+    /// <summary>Makes your own retries safe, even from another process: for 10 minutes, a write with the same key returns the first result. A key has 1 to 64
+    /// visible ASCII characters. The client's retries within one call need no key.</summary>
     public string? IdempotencyKey { get; init; }
 
-    /// <summary>The lock that must still be held when the write is applied; null for none. If the lock was lost, the write fails with status 412.</summary>
+    /// <summary>The lock that must still be held when the write is applied; null for none. Otherwise the write fails with
+    /// <see cref="RaftStoreErrorCode.FenceFailed"/>.</summary>
     public Fence? Fence { get; init; }
 
-    /// <summary>The id of the key's lease; null for none. The key is deleted when the lease ends.</summary>
+    /// <summary>The id of the key's lease; null or 0 for none. The key is deleted when the lease ends. To keep a key's remaining TTL, pass its
+    /// <see cref="StoreEntry.Lease"/>.</summary>
     public long? Lease { get; init; }
 
     /// <summary>How long the key lives, at least a second; null for no limit. Cannot be combined with <see cref="Lease"/>.</summary>
     public TimeSpan? Ttl { get; init; }
+}
+
+/// <summary>Options of a deletion.</summary>
+public sealed class DeleteOptions
+{
+    /// <summary>The condition under which the key is deleted. A range can have none.</summary>
+    public WriteCondition Condition { get; init; }
+
+    /// <inheritdoc cref="PutOptions.IdempotencyKey"/>
+    public string? IdempotencyKey { get; init; }
+
+    /// <inheritdoc cref="PutOptions.Fence"/>
+    public Fence? Fence { get; init; }
 }
 
 /// <summary>The response to a write of one key.</summary>
@@ -34,8 +50,8 @@ public sealed class PutResult
     /// <summary>The key's version after this write; 0 if it was not applied.</summary>
     public long Version { get; init; }
 
-    /// <summary>The replaced item; null if there was none or it was not requested.</summary>
-    public KvItem? Previous { get; init; }
+    /// <summary>The replaced entry; null if there was none or it was not requested.</summary>
+    public StoreEntry? Previous { get; init; }
 
     /// <summary>If the condition failed: the key's current mod revision, 0 if the key does not exist, null if the response omits it.</summary>
     public long? CurrentModRevision { get; init; }

@@ -1,81 +1,166 @@
-using System.Net.Http.Headers;
 using System.Net.Security;
+using Microsoft.Extensions.Logging;
 
 namespace RaftStore.Client;
 
-/// <summary>How a <see cref="RaftStoreClient"/> reaches the cluster. Read once, when the client is created.</summary>
+/// <summary>How a <see cref="RaftStoreClient"/> reaches the cluster. The client copies the options when it is created.</summary>
 public sealed class RaftStoreClientOptions
 {
-    /// <summary>The client addresses of the nodes, <c>http://host:port</c> or <c>https://host:port</c>; at least one. Any node can serve any request.</summary>
-    public required IReadOnlyList<Uri> Endpoints { get; init; }
+    /// <summary>The longest time that a timer accepts is about 24 days.</summary>
+    internal static readonly TimeSpan MaxTime = TimeSpan.FromDays(24);
 
-    /// <summary>The certificate validation and client certificate for <c>https</c> endpoints. Null uses the system's trust store.</summary>
-    public SslClientAuthenticationOptions? Tls { get; init; }
+    /// <summary>The client addresses of one or more nodes, <c>http://host:port</c> or <c>https://host:port</c>. Any node can serve any request.</summary>
+    public IList<Uri> Endpoints { get; set; } = [];
 
-    /// <summary>The credentials: the scheme <c>Bearer</c> with a token, or <c>Basic</c> with a name and password. Null to be
-    /// anonymous, or to authenticate with the certificate in <see cref="Tls"/>.</summary>
-    public AuthenticationHeaderValue? Authorization { get; init; }
+    /// <summary>Whether to also use the addresses that the members advertise; true by default. An address is used only after a node of this cluster has
+    /// responded there, with the scheme of <see cref="Endpoints"/>. Set this to false to send everything through a load balancer.</summary>
+    public bool DiscoverMembers { get; set; } = true;
 
-    /// <summary>The id of the cluster to talk to, as <c>GET /v1/cluster</c> shows it. If null, any cluster is accepted, but all responding endpoints must
-    /// belong to the same cluster.</summary>
-    public string? ClusterId { get; init; }
+    /// <summary>The user's name; null without a password.</summary>
+    public string? User { get; set; }
+
+    /// <summary>The password of <see cref="User"/>.</summary>
+    public string? Password { get; set; }
+
+    /// <summary>A machine token. For a token that expires, use <see cref="CredentialProvider"/>.</summary>
+    public string? Token { get; set; }
+
+    /// <summary>Supplies the credentials before the first call, and again whenever a node refuses them. Concurrent calls share one invocation.</summary>
+    public Func<CancellationToken, ValueTask<RaftStoreCredentials>>? CredentialProvider { get; set; }
+
+    /// <summary>A PEM file with the root CAs to trust; null for the system's trust store.</summary>
+    public string? CaFile { get; set; }
+
+    /// <summary>A PEM file with the client certificate, followed by its intermediate CAs; null for none.</summary>
+    public string? CertificateFile { get; set; }
+
+    /// <summary>A PEM file with the certificate's private key; null if the key is in <see cref="CertificateFile"/>.</summary>
+    public string? KeyFile { get; set; }
+
+    /// <summary>Complete TLS options, instead of the three files.</summary>
+    public SslClientAuthenticationOptions? Tls { get; set; }
+
+    /// <summary>The id of the cluster to talk to, as <c>kvctl status</c> shows it. If null, all responding endpoints must belong to one cluster, and the
+    /// client stays with that cluster.</summary>
+    public string? ClusterId { get; set; }
 
     /// <summary>True if the endpoints are guesses, some of which may not be nodes of the cluster. If false, requests fail while at least half of the endpoints
     /// neither respond nor appear in the member list. This guards against using the wrong cluster.</summary>
-    public bool EndpointsAreGuesses { get; init; }
+    public bool EndpointsAreGuesses { get; set; }
+
+    /// <summary>Whether writes are numbered in a server session, so that the client can repeat them and each takes effect once; true by default. If false,
+    /// a write that gets no response is not repeated, and fails with <see cref="WriteOutcome.Unknown"/>.</summary>
+    public bool ExactlyOnce { get; set; } = true;
+
+    /// <summary>Whether watches, lock waits and renewals share HTTP/2 connections; true by default. The client falls back to HTTP/1.1 for a proxy that
+    /// refuses HTTP/2.</summary>
+    public bool UseHttp2 { get; set; } = true;
 
     /// <summary>The default fence. Writes and transactions fail unless this lock is still held. A call can specify another fence.</summary>
-    public Fence? Fence { get; init; }
+    public Fence? Fence { get; set; }
 
-    /// <summary> How long one call may take, retries and backoff included. The default of 10 s is twice the server's own request timeout, so that the server
-    /// times out first and can report the outcome. </summary>
-    public TimeSpan Timeout { get; init; } = TimeSpan.FromSeconds(10);
+    /// <summary>How long one call may take, retries included. The default of 10 s is twice the server's own request timeout.</summary>
+    public TimeSpan Timeout { get; set; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>How long a read waits for one node before it is also sent to the next node. The first response wins. Writes are never hedged, because they
-    /// might be applied twice.</summary>
-    public TimeSpan HedgingDelay { get; init; } = TimeSpan.FromSeconds(2);
+    /// <summary>How long a repeatable request waits for one node before it tries the next; 2 s by default, doubled each time. The client leaves a frozen or
+    /// isolated node much sooner than this.</summary>
+    public TimeSpan AttemptTimeout { get; set; } = TimeSpan.FromSeconds(2);
 
-    /// <summary>How long connecting to one node may take before the next node is tried.</summary>
-    public TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(1);
+    /// <summary>How long connecting to one node may take; 1 s by default.</summary>
+    public TimeSpan ConnectTimeout { get; set; } = TimeSpan.FromSeconds(1);
 
-    /// <summary>
-    /// The first backoff after all endpoints have failed once. It doubles up to 16 times this value, with jitter. The default finds a new leader
-    /// soon after an election without flooding the nodes.
-    /// </summary>
-    public TimeSpan RetryDelay { get; init; } = TimeSpan.FromMilliseconds(40);
+    /// <summary>The first backoff after all endpoints have failed once; 40 ms by default. It doubles up to 8 times this value, with jitter.</summary>
+    public TimeSpan RetryDelay { get; set; } = TimeSpan.FromMilliseconds(40);
 
-    /// <summary>A call fails early if all endpoints refuse the connection this many times in a row. Repeated refusals mean that the nodes are down, so waiting
-    /// for the timeout rarely helps.</summary>
-    public int UnreachableRounds { get; init; } = 4;
+    /// <summary>Fails a call early if all endpoints refuse the connection this many times in a row, as a command-line tool should. Null, the default, keeps
+    /// trying until <see cref="Timeout"/>.</summary>
+    public int? UnreachableRounds { get; set; }
 
-    /// <summary>
-    /// The largest accepted response, in bytes. The default is enough for the largest possible value (16 MiB) and for the largest page of a
-    /// listing (4 MiB before base64).
-    /// </summary>
-    public int MaxResponseBytes { get; init; } = 32 * 1024 * 1024;
+    /// <summary>The largest accepted response, in bytes. The default of 32 MiB is enough for the largest possible value.</summary>
+    public int MaxResponseBytes { get; set; } = 32 * 1024 * 1024;
 
-    internal void Validate()
+    /// <summary>Adjusts, wraps or replaces an HTTP handler. It is called once for each of the client's connection pools, and the client disposes of the
+    /// result. Do not add retries: the client has its own.</summary>
+    public Func<SocketsHttpHandler, HttpMessageHandler>? ConfigureHandler { get; set; }
+
+    /// <summary>The clock for timeouts, backoff, probes and leases.</summary>
+    public TimeProvider TimeProvider { get; set; } = TimeProvider.System;
+
+    /// <summary>Creates the logger of the category <c>RaftStore.Client</c>; null for no logs. Keys, values and credentials are never logged.</summary>
+    public ILoggerFactory? LoggerFactory { get; set; }
+
+    /// <summary>Reads a connection string, such as <c>http://a:7400,http://b:7400;User=web;Password=secret</c>.</summary>
+    /// <inheritdoc cref="ApplyConnectionString" path="/remarks"/>
+    /// <exception cref="ArgumentException">The string is malformed. The message names the faulty part, and never shows a secret.</exception>
+    public static RaftStoreClientOptions Parse(string connectionString)
     {
-        ArgumentNullException.ThrowIfNull(Endpoints);
-        if (Endpoints.Count == 0)
+        RaftStoreClientOptions options = new();
+        options.ApplyConnectionString(connectionString);
+        return options;
+    }
+
+    /// <summary>Sets the options that a connection string names, and leaves the others unchanged.</summary>
+    /// <remarks>The string has <c>Name=value</c> parts, separated by semicolons. Names ignore case: Endpoints, User, Password, Token, Tls, CaFile,
+    /// CertificateFile, KeyFile, ClusterId, DiscoverMembers, ExactlyOnce, UseHttp2, Timeout, AttemptTimeout and ConnectTimeout. <c>Endpoints=</c> is
+    /// optional in the first part. An endpoint without a scheme uses port 7400 by default, and https if there is a TLS file or <c>Tls=true</c>. Times look
+    /// like <c>500ms</c> or <c>10s</c>. Put a value with a semicolon in quotes, and double any such quote within it.</remarks>
+    /// <exception cref="ArgumentException">The string is malformed. The message names the faulty part, and never shows a secret.</exception>
+    public void ApplyConnectionString(string connectionString) => ConnectionString.Apply(connectionString, this);
+
+    /// <summary>Checks the options and reads the TLS files, as the client's constructor does.</summary>
+    /// <exception cref="ArgumentException">An option is invalid. The message names the option, and never shows a secret.</exception>
+    public void Validate()
+    {
+        Require(Endpoints is { Count: > 0 }, "Endpoints is empty. Give at least one, such as http://127.0.0.1:7400.");
+        foreach (Uri? endpoint in Endpoints)
         {
-            throw new ArgumentException("Give at least one endpoint.", nameof(Endpoints));
+            Require(IsEndpoint(endpoint), $"Endpoints: {ConnectionString.Show(endpoint?.OriginalString ?? "")} is not http://HOST:PORT or https://HOST:PORT.");
         }
 
-        foreach (Uri endpoint in Endpoints)
-        {
-            if (!endpoint.IsAbsoluteUri || (endpoint.Scheme != Uri.UriSchemeHttp && endpoint.Scheme != Uri.UriSchemeHttps)
-                || endpoint.PathAndQuery != "/" || endpoint.UserInfo.Length > 0 || endpoint.Fragment.Length > 0)
-            {
-                throw new ArgumentException($"The endpoint '{endpoint}' is not http://host:port.", nameof(Endpoints));
-            }
-        }
+        Require((User is null) == (Password is null), "User and Password must be given together.");
+        Require(new object?[] { User, Token, CredentialProvider }.Count(given => given is not null) <= 1, "Give one of User, Token and CredentialProvider.");
+        _ = FixedCredentials();
+        Require(ClusterId is null || HeaderValues.IsVisibleAscii(ClusterId), "ClusterId must be the id that kvctl status shows.");
+        RequireTime(Timeout, nameof(Timeout));
+        RequireTime(AttemptTimeout, nameof(AttemptTimeout));
+        RequireTime(ConnectTimeout, nameof(ConnectTimeout));
+        RequireTime(RetryDelay, nameof(RetryDelay));
+        Require(UnreachableRounds is null or > 0, "UnreachableRounds must be at least 1.");
+        Require(MaxResponseBytes > 0, "MaxResponseBytes must be at least 1.");
+        Require(TimeProvider is not null, "TimeProvider must not be null.");
+        bool hasFiles = (CaFile ?? CertificateFile ?? KeyFile) is not null;
+        Require(KeyFile is null || CertificateFile is not null, "KeyFile needs CertificateFile.");
+        Require(!hasFiles || Tls is null, "Give either Tls, or CaFile, CertificateFile and KeyFile.");
+        Require(!hasFiles || Endpoints.All(endpoint => endpoint.Scheme == Uri.UriSchemeHttps), "CaFile and CertificateFile need https:// in Endpoints.");
+        _ = PemFiles.Read(this);
+    }
 
-        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(Timeout, TimeSpan.Zero);
-        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(HedgingDelay, TimeSpan.Zero);
-        ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(ConnectTimeout, TimeSpan.Zero);
-        ArgumentOutOfRangeException.ThrowIfLessThan(RetryDelay, TimeSpan.Zero);
-        ArgumentOutOfRangeException.ThrowIfLessThan(UnreachableRounds, 1);
-        ArgumentOutOfRangeException.ThrowIfLessThan(MaxResponseBytes, 1);
+    /// <summary>Copies the options.</summary>
+    public RaftStoreClientOptions Clone()
+    {
+        var copy = (RaftStoreClientOptions)MemberwiseClone();
+        copy.Endpoints = [.. Endpoints ?? []];
+        return copy;
+    }
+
+    /// <summary>The endpoints and the user, without any secret.</summary>
+    public override string ToString() =>
+        string.Join(',', (Endpoints ?? []).Where(IsEndpoint).Select(endpoint => endpoint.GetLeftPart(UriPartial.Authority)))
+        + (User is null ? "" : $";User={User}") + (Password is null ? "" : ";Password=***") + (Token is null ? "" : ";Token=***");
+
+    internal static bool IsEndpoint(Uri? endpoint) =>
+        endpoint is { IsAbsoluteUri: true, Scheme: "http" or "https", PathAndQuery: "/", UserInfo: "", Fragment: "" };
+
+    internal RaftStoreCredentials? FixedCredentials() =>
+        Token is not null ? RaftStoreCredentials.FromToken(Token) : User is not null ? RaftStoreCredentials.FromPassword(User, Password ?? "") : null;
+
+    private static void RequireTime(TimeSpan time, string name) => Require(time > TimeSpan.Zero && time <= MaxTime, $"{name} must be above 0, up to 24 days.");
+
+    private static void Require(bool holds, string message)
+    {
+        if (!holds)
+        {
+            throw new ArgumentException(message);
+        }
     }
 }

@@ -1,38 +1,51 @@
-using System.Text;
-
 namespace RaftStore.Client;
 
-/// <summary>
-/// A request failed. <see cref="Outcome"/> says whether a write may have happened. The message is one line that a user can read.
-/// </summary>
-public sealed class RaftStoreException : Exception
+/// <summary>What a failed call did to the store.</summary>
+public enum WriteOutcome
 {
-    /// <summary>The <see cref="Type"/> if the endpoints belong to several clusters, or to the wrong cluster.</summary>
-    public const string WrongCluster = ErrorTypes.WrongCluster;
+    /// <summary>Nothing was changed; it is safe to retry. A failed read always has this outcome.</summary>
+    NotApplied,
 
-    /// <summary>The <see cref="Type"/> if the requested revision has been compacted.</summary>
-    public const string Compacted = ErrorTypes.Compacted;
+    /// <summary>The write may have been applied, or may be applied later. Read the key before you write again.</summary>
+    Unknown,
 
-    /// <summary>Creates an exception for a failed request.</summary>
-    /// <param name="outcome">Whether the request may have changed the store.</param>
-    /// <param name="message">What went wrong, in one line.</param>
-    /// <param name="innerException">The error of the connection, if any.</param>
-    public RaftStoreException(Outcome outcome, string message, Exception? innerException = null)
-        : base(message, innerException)
-    {
-        Outcome = outcome;
-    }
+    /// <summary>The write was applied once, but its response is lost; see <see cref="RaftStoreErrorCode.ResultForgotten"/>.</summary>
+    Applied,
+}
 
-    /// <summary>Whether the request may have changed the store.</summary>
-    public Outcome Outcome { get; }
+/// <summary>An exception that says whether the failed call changed the store.</summary>
+public interface IRaftStoreFailure
+{
+    /// <summary>What the call did to the store.</summary>
+    WriteOutcome Outcome { get; }
+}
+
+/// <summary>A call failed. The message is one line that a user can read.</summary>
+/// <param name="code">What went wrong.</param>
+/// <param name="outcome">What the call did to the store.</param>
+/// <param name="message">What went wrong, in one line.</param>
+/// <param name="innerException">The error of the connection, if any.</param>
+public sealed class RaftStoreException(RaftStoreErrorCode code, WriteOutcome outcome, string message, Exception? innerException = null)
+    : Exception(message, innerException), IRaftStoreFailure
+{
+    /// <summary>What went wrong.</summary>
+    public RaftStoreErrorCode Code { get; } = code;
+
+    /// <inheritdoc/>
+    public WriteOutcome Outcome { get; } = outcome;
+
+    /// <summary>Whether the same call may succeed later, because the cause is an outage or overload. Check <see cref="Outcome"/> before you repeat a
+    /// write.</summary>
+    public bool IsTransient => Code is RaftStoreErrorCode.Unreachable or RaftStoreErrorCode.Timeout or RaftStoreErrorCode.NoLeader
+        or RaftStoreErrorCode.Unavailable or RaftStoreErrorCode.RateLimited or RaftStoreErrorCode.Internal or RaftStoreErrorCode.SessionExpired;
+
+    /// <summary>Whether the caller is not authenticated or lacks a permission.</summary>
+    public bool IsDenied => Code is RaftStoreErrorCode.Unauthenticated or RaftStoreErrorCode.Forbidden;
 
     /// <summary>The HTTP status of the last response; null when no node responded.</summary>
     public int? Status { get; init; }
 
-    /// <summary>Whether the caller is not logged in (401) or lacks a permission (403).</summary>
-    public bool IsDenied => Status is 401 or 403;
-
-    /// <summary>The stable problem type, such as <c>urn:raftstore:error:no-leader</c>; null if there is none.</summary>
+    /// <summary>The problem type of the HTTP API, such as <c>urn:raftstore:error:no-leader</c>; null if there is none.</summary>
     public string? Type { get; init; }
 
     /// <summary>The server's explanation, or this client's own explanation if no node responded.</summary>
@@ -47,30 +60,24 @@ public sealed class RaftStoreException : Exception
     /// <summary>How many times the request was tried, failed connections included.</summary>
     public int Attempts { get; init; }
 
-    internal static string Describe(int status, string? title, string? detail, Uri endpoint)
-    {
-        var text = new StringBuilder();
-        text.Append(endpoint.Authority).Append(" returned ").Append(status);
-        if (!string.IsNullOrEmpty(title))
-        {
-            text.Append(" (").Append(title).Append(')');
-        }
+    internal static string Describe(int status, string? title, string? detail, Uri endpoint) =>
+        $"{endpoint.Authority} returned {status}{(string.IsNullOrEmpty(title) ? "" : $" ({title})")}{(string.IsNullOrEmpty(detail) ? "" : $": {detail}")}";
 
-        if (!string.IsNullOrEmpty(detail))
-        {
-            text.Append(": ").Append(detail);
-        }
-
-        return text.ToString();
-    }
+    internal static string Describe(WriteOutcome outcome) => outcome == WriteOutcome.NotApplied ? "Nothing was changed." : "The write may have been applied.";
 }
 
-/// <summary>What a failed request did to the store.</summary>
-public enum Outcome
+/// <summary>A call was cancelled by its caller.</summary>
+public sealed class RaftStoreCanceledException(WriteOutcome outcome, CancellationToken cancellationToken)
+    : OperationCanceledException($"The call was cancelled. {RaftStoreException.Describe(outcome)}", cancellationToken), IRaftStoreFailure
 {
-    /// <summary>Nothing was changed; it is safe to retry. A failed read always has this outcome.</summary>
-    NotApplied,
+    /// <inheritdoc/>
+    public WriteOutcome Outcome { get; } = outcome;
+}
 
-    /// <summary>The write may have been applied, or may be applied later. Read the key before you write again.</summary>
-    Unknown,
+/// <summary>The client was disposed of before or during a call.</summary>
+public sealed class RaftStoreDisposedException(WriteOutcome outcome)
+    : ObjectDisposedException("RaftStoreClient", $"The client was disposed of. {RaftStoreException.Describe(outcome)}"), IRaftStoreFailure
+{
+    /// <inheritdoc/>
+    public WriteOutcome Outcome { get; } = outcome;
 }

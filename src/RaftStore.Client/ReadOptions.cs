@@ -27,11 +27,11 @@ public enum ReadConsistency
 }
 
 /// <summary>The response to a read of one key.</summary>
-/// <param name="Item">The item that was read; null if the key does not exist.</param>
+/// <param name="Entry">The entry that was read; null if the key does not exist.</param>
 /// <param name="Revision">The store's revision at the time of the read.</param>
 /// <param name="Node">The name of the responding node, if the response includes it.</param>
 /// <param name="Staleness">The maximum age of a stale response; null for a linearizable read, or if the node cannot tell.</param>
-public sealed record GetResult(KvItem? Item, long Revision, string? Node, TimeSpan? Staleness)
+public sealed record GetResult(StoreEntry? Entry, long Revision, string? Node, TimeSpan? Staleness)
 {
     /// <summary>If the key does not exist: the revision that deleted it, unless that revision is compacted.</summary>
     public long? DeletedRevision { get; init; }

@@ -1,167 +1,353 @@
+using System.Diagnostics;
+using System.Runtime.CompilerServices;
+
 namespace RaftStore.Client;
 
-/// <summary>Sends a request, and retries it if that is safe. Reads may always be retried. A write is retried only if the last attempt certainly changed
-/// nothing: either the node reported "not applied", or nothing was sent.</summary>
+/// <summary>Sends a request, and retries it if that is safe. Reads may always be retried, and so may writes with an idempotency key. Any other write is
+/// retried only if the last attempt certainly changed nothing: either the node reported "not applied", or nothing was sent.</summary>
 /// <remarks>Thread-safe.</remarks>
-internal sealed class RequestRunner : IDisposable
+internal sealed class RequestRunner : IAsyncDisposable
 {
-    /// <summary>The maximum backoff between rounds, as a multiple of <see cref="RaftStoreClientOptions.RetryDelay"/>.</summary>
-    private const int MaxRetryDelayGrowth = 16;
+    /// <summary>An attempt gets an extra second for this many bytes of its body, so that a large value can cross a slow link.</summary>
+    private const double BodyBytesPerSecond = 256 << 10;
 
-    private readonly RaftStoreClientOptions _options;
-    private readonly EndpointSet _endpoints;
+    /// <summary>How long the first call waits for the member list if there is only one endpoint, which may fail right after that call.</summary>
+    private static readonly TimeSpan DiscoveryWait = TimeSpan.FromMilliseconds(300);
+
+    private readonly ClientContext _context;
     private readonly HttpTransport _transport;
+    private readonly AttemptMonitor _monitor;
     private readonly ClusterIdGuard _cluster;
+    private readonly CredentialSource _credentials;
+    private readonly SessionSource _sessions;
+    private readonly MemberDiscovery? _discovery;
+    private readonly object _gate = new();
+    private volatile Task _writeBarrier = Task.CompletedTask;
+    private volatile bool _hasStartedDiscovery;
 
-    public RequestRunner(RaftStoreClientOptions options)
+    public RequestRunner(ClientContext context)
     {
-        _options = options;
-        _endpoints = new EndpointSet(options.Endpoints);
-        _transport = new HttpTransport(options);
-        _cluster = new ClusterIdGuard(options, _transport, _endpoints);
+        _context = context;
+        Endpoints = new EndpointSet(context);
+        _transport = new HttpTransport(context);
+        _monitor = new AttemptMonitor(context, Endpoints, _transport);
+        _cluster = new ClusterIdGuard(context, _transport, Endpoints, _monitor);
+        _credentials = new CredentialSource(context.Options);
+        _sessions = new SessionSource(context, this);
+        _discovery = context.Options.DiscoverMembers ? new MemberDiscovery(context, this) : null;
+        _hasStartedDiscovery = _discovery is null;
+        Endpoints.Disturbed += _monitor.Suspect;
+        Endpoints.Disturbed += () => _discovery?.Hurry();
     }
 
-    public void Dispose() => _transport.Dispose();
+    public EndpointSet Endpoints { get; }
+
+    /// <summary>Ends all running and later calls, except those that release locks and sessions.</summary>
+    public void EndCalls()
+    {
+        _monitor.Close(includingCleanup: false);
+        _discovery?.Dispose();
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _sessions.CloseAsync().ConfigureAwait(false);
+        _monitor.Close(includingCleanup: true);
+        _transport.Dispose();
+    }
+
+    /// <summary>Replaces the advertised addresses, and has the new ones probed.</summary>
+    public void Advertise(IReadOnlyCollection<Uri> addresses)
+    {
+        if (Endpoints.SetAdvertised(addresses))
+        {
+            _monitor.Suspect();
+        }
+    }
+
+    /// <summary>Makes writes that begin from now on wait until a task has ended, with or without an error.</summary>
+    public void HoldWritesUntil(Task task)
+    {
+        lock (_gate)
+        {
+            _writeBarrier = Task.WhenAll(_writeBarrier, task.ContinueWith(static ended => ended.Exception, TaskScheduler.Default));
+        }
+    }
+
+    /// <summary>Throws if a caller's token or the client's disposal has ended an operation that changed nothing.</summary>
+    public void ThrowIfInterrupted(CancellationToken caller)
+    {
+        if (caller.IsCancellationRequested || _monitor.IsClosing)
+        {
+            throw Interrupted(WriteOutcome.NotApplied, caller);
+        }
+    }
+
+    /// <summary>Waits before an operation is repeated. The wait ends early if the caller cancels or the client is disposed of.</summary>
+    public Task PauseAsync(CancellationToken caller) =>
+        DelayAsync(new Call(ApiRequest.Get(""), TimeSpan.MaxValue, caller), _context.Options.RetryDelay);
 
     /// <summary>Retries until a node gives a final response: a success, or a refusal that a retry would not change.</summary>
     /// <exception cref="RaftStoreException">There was no final response in time, or the outcome of a write is unknown.</exception>
-    /// <exception cref="OperationCanceledException"><paramref name="cancellationToken"/> was cancelled. A cancelled write may have been applied.</exception>
-    public async Task<ApiResponse> RunAsync(ApiRequest call, CancellationToken cancellationToken)
+    /// <exception cref="RaftStoreCanceledException"><paramref name="caller"/> was cancelled.</exception>
+    /// <exception cref="RaftStoreDisposedException">The client was disposed of.</exception>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    public async ValueTask<ApiResponse> RunAsync(ApiRequest request, CancellationToken caller)
     {
-        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        deadline.CancelAfter(_options.Timeout + call.Wait);
+        TimeSpan startedAt = _context.Now;
+        Call call = new(request, startedAt + ClientContext.Min(_context.Options.Timeout, request.Timeout) + request.Wait, caller);
+        using Activity? activity = RaftStoreTelemetry.Start(request);
+        (ApiResponse? response, string? error) = (null, null);
         try
         {
-            if (await _cluster.PrepareAsync(call, deadline.Token) is { } timedOut)
+            RetrySchedule? retries = null;
+            for (NodeEndpoint? next = null; ;)
             {
-                cancellationToken.ThrowIfCancellationRequested();
-                var failure = new FailedAttempts();
-                failure.Add(_endpoints.All[0], timedOut);
-                throw failure.GiveUp(call);
-            }
+                ThrowIfInterrupted(call);
+                if (!TryPrepare(call))
+                {
+                    await PrepareAsync(call).ConfigureAwait(false);
+                }
 
-            EndpointSet endpoints = call.OnlyEndpoint is { } only ? new EndpointSet([only]) : _endpoints;
-            return await RunAsync(call, endpoints, deadline.Token, cancellationToken);
+                bool isDirect = request.OnlyEndpoint is not null;
+                NodeEndpoint node = call.Node = isDirect ? new NodeEndpoint(request.OnlyEndpoint!, isSeed: true) : next ?? Endpoints.First(request);
+                Attempt attempt = _monitor.Begin(call, isDirect ? null : node, LimitOf(call, retries));
+                call.Attempts++;
+                AttemptResult result = await _transport.SendAsync(node, attempt).ConfigureAwait(false);
+                Observe(attempt, result);
+                if (result.Response is { } final && IsFinal(call, final) && !MayRenew(call, final, retries))
+                {
+                    response = final;
+                    error = final.IsConclusive ? null : final.Code.ToString();
+                    return final;
+                }
+
+                next = await RetryAsync(attempt, result, retries ??= new RetrySchedule(_context, Endpoints, call)).ConfigureAwait(false);
+            }
+        }
+        catch (Exception e)
+        {
+            error = e is RaftStoreException failure ? failure.Code.ToString() : e.GetType().Name;
+            throw;
         }
         finally
         {
-            // Stops the reads that are still running on other nodes.
-            await deadline.CancelAsync();
+            call.SessionWrite?.Session.End(call.SessionWrite.Value, isConfirmed: response is { IsConclusive: true });
+            RaftStoreTelemetry.End(activity, call, _context.Now - startedAt, error);
         }
     }
 
-    /// <summary>Receives a snapshot; see <see cref="SnapshotDownload"/>.</summary>
-    public Task<SnapshotResult> DownloadAsync(string target, Stream stream, IProgress<long>? progress, CancellationToken cancellationToken) =>
-        new SnapshotDownload(_options, _cluster, _endpoints, target).RunAsync(stream, progress, cancellationToken);
+    private static Exception Interrupted(WriteOutcome outcome, CancellationToken caller) =>
+        caller.IsCancellationRequested ? new RaftStoreCanceledException(outcome, caller) : new RaftStoreDisposedException(outcome);
 
-    /// <summary>Reads a listing; see <see cref="ListStream"/>.</summary>
-    public IAsyncEnumerable<ListPage> ListAsync(KeyRange range, ListOptions options, CancellationToken cancellationToken) =>
-        new ListStream(_options, _cluster, _endpoints, range, options).RunAsync(cancellationToken);
-
-    /// <summary>Reads a watch; see <see cref="Watcher"/>.</summary>
-    public IAsyncEnumerable<WatchUpdate> WatchAsync(string target, long? from, CancellationToken cancellationToken) =>
-        new Watcher(_options, _cluster, _endpoints, target).RunAsync(from, cancellationToken);
-
-    /// <summary>Whether a retry is useless or unsafe.</summary>
-    internal static bool IsFinal(ApiRequest call, ApiResponse response) => call.MustNotRepeat
+    /// <summary>Whether a retry is useless or unsafe. A node with a full disk returns 507 without looking for an earlier result, but another node may find
+    /// that result.</summary>
+    private static bool IsFinal(Call call, ApiResponse response) => response.IsSuccess || (call.MustNotRepeat
         ? !((response.Status is 429 or 503 || response.IsOfAnotherCluster) && response.Problem.Outcome == "not-applied")
-        : !(response.Status is 429 or (>= 500 and not 507) || response.IsOfAnotherCluster);
+        : !(response.Status is 408 or 429 or (>= 500 and not 507) || response.IsOfAnotherCluster
+            || (response.Status == 507 && call.Outcome == WriteOutcome.Unknown)));
 
-    private async Task<ApiResponse> RunAsync(ApiRequest call, EndpointSet endpoints, CancellationToken deadline, CancellationToken caller)
+    /// <summary>Whether new credentials or a new session may cure a refusal. Both change the write's identity, so no earlier attempt may be in doubt.</summary>
+    private bool MayRenew(Call call, ApiResponse response, RetrySchedule? retries) => response.Code switch
     {
-        long startedAt = Environment.TickCount64;
-        var rounds = new RoundRobin(endpoints.All.Length, endpoints.First(call.PrefersLeader));
-        var hedged = new HedgedRequest();
-        var failure = new FailedAttempts();
-        var backoff = new Backoff(_options.RetryDelay, MaxRetryDelayGrowth);
-        int unreachableRounds = 0;
-        int hinted = -1;
+        RaftStoreErrorCode.Unauthenticated => _credentials.CanRefresh && !call.Request.IsAnonymous && retries?.HasRefreshedCredentials != true
+            && (call.Outcome == WriteOutcome.NotApplied || call.Request.IsRepeatable),
+        RaftStoreErrorCode.SessionExpired => call.SessionWrite is not null && retries?.HasReplacedSession != true && call.Outcome == WriteOutcome.NotApplied,
+        _ => false,
+    };
 
+    private void ThrowIfInterrupted(Call call)
+    {
+        if (call.Caller.IsCancellationRequested || _monitor.HasEnded(call))
+        {
+            throw Interrupted(call.Outcome, call.Caller);
+        }
+    }
+
+    private bool NeedsKey(Call call) => call is { IdempotencyKey: null, Request: { IsWrite: true, UsesSession: true } } && _context.Options.ExactlyOnce;
+
+    /// <summary>Gives a call its credentials and its idempotency key, if that needs no waiting.</summary>
+    private bool TryPrepare(Call call)
+    {
+        ApiRequest request = call.Request;
+        if (!request.IsAnonymous)
+        {
+            if ((call.Credentials ??= _credentials.GetAsync()) is not { IsCompletedSuccessfully: true } credentials)
+            {
+                return false;
+            }
+
+            call.Authorization = credentials.Result?.Authorization;
+        }
+
+        if ((request.OnlyEndpoint is null && !(_cluster.IsVerified && _hasStartedDiscovery)) || (request.IsWrite && !_writeBarrier.IsCompleted))
+        {
+            return false;
+        }
+
+        if (NeedsKey(call) && _sessions.Current is { } session)
+        {
+            call.IdempotencyKey = (call.SessionWrite = session.Begin()).Value.Key;
+        }
+
+        return !NeedsKey(call);
+    }
+
+    /// <summary>Waits for everything that <see cref="TryPrepare"/> found missing.</summary>
+    private async Task PrepareAsync(Call call)
+    {
+        Task barrier = call.Request.IsWrite && call.Attempts == 0 ? _writeBarrier : Task.CompletedTask;
+
+        // The extra time lets a shared request that began with this call report its own error, which says more.
+        Attempt wait = _monitor.Begin(call, node: null, call.Deadline + (NeedsKey(call) || !barrier.IsCompleted ? 2 * AttemptMonitor.Tick : TimeSpan.Zero));
+        try
+        {
+            call.Authorization = call.Credentials is { } credentials ? (await credentials.WaitAsync(wait.Token).ConfigureAwait(false))?.Authorization : null;
+            if (call.Request.OnlyEndpoint is null)
+            {
+                await _cluster.VerifyAsync(call, wait.Token).ConfigureAwait(false);
+                await StartDiscoveryAsync(call, wait.Token).ConfigureAwait(false);
+            }
+
+            await barrier.WaitAsync(wait.Token).ConfigureAwait(false);
+            if (NeedsKey(call))
+            {
+                call.SessionWrite = (await OpenSessionAsync(call, wait.Token).ConfigureAwait(false))?.Begin();
+
+                // The server remembers a random key for 10 minutes. Deletions must work in a full store, which refuses sessions.
+                call.IdempotencyKey = call.SessionWrite?.Key ?? Guid.NewGuid().ToString("N");
+            }
+        }
+        catch (OperationCanceledException e)
+        {
+            ThrowIfInterrupted(call);
+            string detail = $"{string.Join(", ", Endpoints.All.Select(node => node.Address.Authority))} could not be reached in time";
+            throw call.Failures?.GiveUp(call) ?? new RaftStoreException(RaftStoreErrorCode.Timeout, call.Outcome, detail, e) { Detail = detail };
+        }
+        catch (RaftStoreException e) when (call.Outcome != e.Outcome)
+        {
+            throw new RaftStoreException(e.Code, call.Outcome, e.Message, e);
+        }
+        finally
+        {
+            wait.End();
+        }
+    }
+
+    private async Task StartDiscoveryAsync(Call call, CancellationToken cancellationToken)
+    {
+        // A credential provider may log in through this client, and discovery would wait for that provider.
+        if (!_hasStartedDiscovery && !call.Request.IsAnonymous)
+        {
+            _hasStartedDiscovery = true;
+            Task first = _discovery!.StartAsync();
+            if (Endpoints.All.Length == 1)
+            {
+                await first.WaitAsync(DiscoveryWait, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+        }
+    }
+
+    private async Task<WriteSession?> OpenSessionAsync(Call call, CancellationToken cancellationToken)
+    {
         while (true)
         {
-            bool isBackoff = rounds.IsOver;
-            TimeSpan left = _options.Timeout + call.Wait - TimeSpan.FromMilliseconds(Environment.TickCount64 - startedAt);
-            if (call.MustNotRepeat && !IsTimeFor(failure.SlowestRefusal, left))
+            Task<WriteSession?> opening = _sessions.OpenAsync(out bool isShared);
+            try
             {
-                throw failure.GiveUp(call);
+                return await opening.WaitAsync(cancellationToken).ConfigureAwait(false);
             }
-
-            TimeSpan timeout = call.MustNotRepeat ? Timeout.InfiniteTimeSpan : _options.HedgingDelay;
-            if (isBackoff)
+            catch (RaftStoreException e) when (isShared && e.IsTransient && call.Deadline - _context.Now > _context.Options.Timeout / 8)
             {
-                unreachableRounds = hedged.IsEmpty && failure.AllUnreachableThisRound ? unreachableRounds + 1 : 0;
-                timeout = failure.RetryAfterThisRound ?? backoff.Next();
-                if (unreachableRounds >= _options.UnreachableRounds || (timeout >= left && hedged.IsEmpty))
-                {
-                    throw failure.GiveUp(call);
-                }
-            }
-            else
-            {
-                int next = rounds.Take(hinted);
-                if (call.Wait == TimeSpan.Zero || !hedged.Includes(next))
-                {
-                    hedged.Add(next, _cluster.SendAsync(endpoints.All[next], call, deadline));
-                }
-            }
-
-            if (await hedged.FirstAsync(timeout, caller) is { } ended)
-            {
-                caller.ThrowIfCancellationRequested();
-                if (Evaluate(call, endpoints, ended.Endpoint, ended.Attempt, failure, out hinted) is { } response)
-                {
-                    return response;
-                }
-            }
-            else if (isBackoff)
-            {
-                rounds.Restart();
-                failure.BeginRound();
-            }
-
-            if (deadline.IsCancellationRequested)
-            {
-                while (!hedged.IsEmpty && await hedged.FirstAsync(Timeout.InfiniteTimeSpan, caller) is { } late)
-                {
-                    failure.Add(endpoints.All[late.Endpoint], late.Attempt);
-                }
-
-                caller.ThrowIfCancellationRequested();
-                throw failure.GiveUp(call);
+                // That request began earlier, so this call still has time for one of its own.
             }
         }
     }
 
-    /// <summary>Whether there is time to retry a refused write. A node without a leader waits for a while before it refuses a write. A retry that times out
-    /// during that wait would turn a definite "not applied" into "unknown".</summary>
-    private bool IsTimeFor(TimeSpan? slowestRefusal, TimeSpan left) =>
-        slowestRefusal is not { } slowest || left > (slowest * 1.25) + (_options.Timeout / 8);
-
-    /// <summary>Returns the response if it is final. Otherwise returns null, and sets <paramref name="hinted"/> to the endpoint to try next.</summary>
-    /// <exception cref="RaftStoreException">A node may have received a write but did not respond.</exception>
-    private static ApiResponse? Evaluate(ApiRequest call, EndpointSet endpoints, int endpoint, AttemptResult attempt, FailedAttempts failure, out int hinted)
+    /// <summary>When an attempt times out.</summary>
+    private TimeSpan LimitOf(Call call, RetrySchedule? retries)
     {
-        hinted = -1;
-        if (attempt.Response is { IsOfAnotherCluster: false } response)
+        ApiRequest request = call.Request;
+        TimeSpan patience = (ClientContext.Min(_context.Options.AttemptTimeout, request.AttemptTimeout) * (1 << Math.Min(retries?.Timeouts ?? 0, 10)))
+            + TimeSpan.FromSeconds(request.Body.Length / BodyBytesPerSecond) + request.Wait;
+        return call.MustNotRepeat ? call.Deadline : ClientContext.Min(_context.Now + patience, call.Deadline);
+    }
+
+    /// <summary>Updates the node's circuit breaker. This also happens if the caller has cancelled, so that short deadlines cannot prevent a failover.</summary>
+    private void Observe(Attempt attempt, AttemptResult result)
+    {
+        if (attempt.Node is not { } node || _monitor.HasEnded(attempt.Call))
         {
-            string? leader = response.Header("RaftStore-Leader");
-            endpoints.Learn(endpoint, response.Header("RaftStore-Node"), leader, response.Number("RaftStore-Term"));
-            hinted = endpoints.Find(leader);
-            // A node with a full disk returns 507 without checking whether the write was already applied. So a 507 is not final if an earlier attempt may have
-            // been applied.
-            if (IsFinal(call, response) && !(response.Status == 507 && failure.MayHaveBeenReceived))
+            return;
+        }
+
+        if (result.Response is { IsOfAnotherCluster: false, IsFromFailedProxy: false } response)
+        {
+            Endpoints.Observe(node, response);
+            if (_transport.ClusterId is null)
             {
-                response.Attempts = failure.Attempts + 1;
-                endpoints.Succeeded(endpoint);
-                return response;
+                _transport.Learn(response.ClusterId);
+            }
+
+            if (response.Status < 500)
+            {
+                Endpoints.Served(node);
             }
         }
-        else
+        else if (result.Response is not null || AttemptResult.NeverConnected(result.Error, result.TimedOut))
         {
-            endpoints.Failed(endpoint);
+            Endpoints.Failed(node, result.Describe());
+        }
+        else if (!(attempt.Call.Request.IsLongRunning && attempt.Call.Caller.IsCancellationRequested))
+        {
+            _monitor.Suspect();
+        }
+    }
+
+    /// <summary>Records a failed attempt, and waits until the next one may begin.</summary>
+    /// <returns>The next node; null for the first choice.</returns>
+    private async Task<NodeEndpoint?> RetryAsync(Attempt attempt, AttemptResult result, RetrySchedule retries)
+    {
+        Call call = attempt.Call;
+        FailedAttempts failures = call.Failures ??= new FailedAttempts();
+        failures.Add(call.Node!.Address, result);
+        ThrowIfInterrupted(call);
+        ClientLog.AttemptFailed(_context.Log, call.Attempts, call.Request.Operation, call.Node.Origin, result.Describe());
+        if (call.MustNotRepeat && result.Response is null && result.MayHaveBeenSent)
+        {
+            throw failures.GiveUp(call);
         }
 
-        failure.Add(endpoints.All[endpoint], attempt);
-        return call.MustNotRepeat && attempt.Response is null && attempt.MayHaveBeenSent ? throw failure.UnknownOutcome() : null;
+        switch (result.Response?.Code)
+        {
+            case RaftStoreErrorCode.Unauthenticated:
+                (call.Credentials, retries.HasRefreshedCredentials) = (_credentials.GetAsync(refused: call.Credentials), true);
+                return null;
+            case RaftStoreErrorCode.SessionExpired when call.SessionWrite is { } write:
+                _sessions.Forget(write.Session);
+                write.Session.End(write, isConfirmed: false);
+                (call.SessionWrite, call.IdempotencyKey, retries.HasReplacedSession) = (null, null, true);
+                return null;
+            case null when result.TimedOut && !attempt.IsMoved:
+                retries.Timeouts++;
+                Endpoints.TimedOut(call.Node);
+                break;
+        }
+
+        (NodeEndpoint? next, TimeSpan delay) = retries.Next(failures, attempt.IsMoved);
+        await DelayAsync(call, delay).ConfigureAwait(false);
+        return next;
+    }
+
+    private async Task DelayAsync(Call call, TimeSpan delay)
+    {
+        if (delay > TimeSpan.Zero)
+        {
+            Attempt wait = _monitor.Begin(call, node: null, call.Deadline);
+            await Task.Delay(delay, _context.Options.TimeProvider, wait.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            wait.End();
+        }
+
+        ThrowIfInterrupted(call);
     }
 }

@@ -1,18 +1,11 @@
-using System.Text;
-
 namespace RaftStore.Client;
 
 /// <summary>Builds a request target: a path, then parameters.</summary>
 internal sealed class RequestTarget
 {
-    private readonly StringBuilder _text;
-    private bool _hasQuery;
+    private string _text;
 
-    private RequestTarget(string path)
-    {
-        _text = new StringBuilder(path);
-        _hasQuery = path.Contains('?', StringComparison.Ordinal);
-    }
+    private RequestTarget(string path) => _text = path;
 
     /// <summary>The target of one key.</summary>
     public static RequestTarget Of(ReadOnlySpan<byte> key) => new(KeyEncoding.Target(key));
@@ -26,16 +19,19 @@ internal sealed class RequestTarget
     }
 
     /// <summary>The target of a watch.</summary>
-    public static RequestTarget OfWatch(WatchOptions options) => new RequestTarget("/v1/watch")
-        .AddFlag("prev", options.WithPrevious)
-        .AddFlag("keys_only", options.KeysOnly)
-        .AddFilter(options.Only);
-
-    /// <summary>Adds the bounds of a range.</summary>
-    public RequestTarget Add(KeyRange range)
+    public static RequestTarget OfWatch(KeyRange range, WatchOptions options)
     {
-        range.AppendTo(this);
-        return this;
+        RequestTarget target = new RequestTarget("/v1/watch")
+            .AddFlag("prev", options.WithPrevious)
+            .AddFlag("keys_only", options.KeysOnly)
+            .AddFilter(options.Only);
+        if (range.IsOneKey)
+        {
+            return target.AddBytes("key", range.Start.Span);
+        }
+
+        range.AppendTo(target);
+        return target;
     }
 
     private RequestTarget AddFilter(KeyChangeKind? only) => only is { } kind ? Add("filter", kind == KeyChangeKind.Put ? "put" : "delete") : this;
@@ -43,8 +39,7 @@ internal sealed class RequestTarget
     /// <summary>Adds a parameter whose value needs no encoding.</summary>
     public RequestTarget Add(string name, string value)
     {
-        _text.Append(_hasQuery ? '&' : '?').Append(name).Append('=').Append(value);
-        _hasQuery = true;
+        _text = $"{_text}{(_text.Contains('?') ? '&' : '?')}{name}={value}";
         return this;
     }
 
@@ -62,7 +57,7 @@ internal sealed class RequestTarget
     public RequestTarget Add(PutOptions options)
     {
         AddFlag("prev", options.WithPrevious);
-        if (options.Lease is { } lease)
+        if (options.Lease is { } lease and not 0)
         {
             Add("lease", lease.ToString(CultureInfo.InvariantCulture));
         }
@@ -89,5 +84,5 @@ internal sealed class RequestTarget
     /// <summary>Adds the revision to read at, unless it is the newest.</summary>
     public RequestTarget AddRevision(long? revision) => revision is { } past ? Add("revision", past.ToString(CultureInfo.InvariantCulture)) : this;
 
-    public override string ToString() => _text.ToString();
+    public override string ToString() => _text;
 }

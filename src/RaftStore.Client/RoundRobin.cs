@@ -21,13 +21,6 @@ internal sealed class RoundRobin(int count, int first)
         return chosen;
     }
 
-    /// <summary>Begins the next round.</summary>
-    public void Restart()
-    {
-        Array.Clear(_asked);
-        _left = _asked.Length;
-    }
-
     private int NextUnasked()
     {
         int at = _next;

@@ -1,26 +1,23 @@
 namespace RaftStore.Client;
 
 /// <summary>Downloads one snapshot from the first node that can send it.</summary>
-internal sealed class SnapshotDownload(RaftStoreClientOptions options, ClusterIdGuard cluster, EndpointSet endpoints, string target)
+internal static class SnapshotDownload
 {
     private const int BufferBytes = 256 << 10;
 
     /// <summary>Writes the snapshot to a stream.</summary>
     /// <exception cref="RaftStoreException">No node sent a snapshot in time, or the download failed midway and the stream holds a partial snapshot.</exception>
-    public async Task<SnapshotResult> RunAsync(Stream stream, IProgress<long>? progress, CancellationToken caller)
+    public static async Task<SnapshotResult> RunAsync(
+        RequestRunner runner, ApiRequest request, Stream stream, IProgress<long>? progress, CancellationToken caller)
     {
-        using HttpResponseMessage message = await new StreamOpener(options, cluster, endpoints).BeginAsync(target, caller);
-        Uri endpoint = new(message.RequestMessage!.RequestUri!.GetLeftPart(UriPartial.Authority));
-        ApiResponse head = ApiResponse.HeadOf(message, endpoint);
-        long revision = head.Number("RaftStore-Revision") ?? throw head.Malformed("without the header RaftStore-Revision");
-        using var idleTimeout = CancellationTokenSource.CreateLinkedTokenSource(caller);
-        idleTimeout.CancelAfter(options.Timeout);
-        await using Stream content = await message.Content.ReadAsStreamAsync(idleTimeout.Token);
+        ApiResponse head = await runner.RunAsync(request with { Stream = StreamKind.Snapshot }, caller).ConfigureAwait(false);
+        using ResponseStream content = head.Stream ?? throw head.ToException();
+        long revision = head.Revision;
         byte[] buffer = new byte[BufferBytes];
         long lengthBytes = 0;
-        for (int count; (count = await ReadAsync(content, buffer)) > 0;)
+        for (int count; (count = await ReadAsync().ConfigureAwait(false)) > 0;)
         {
-            await stream.WriteAsync(buffer.AsMemory(0, count), caller);
+            await stream.WriteAsync(buffer.AsMemory(0, count), caller).ConfigureAwait(false);
             lengthBytes += count;
             progress?.Report(lengthBytes);
         }
@@ -28,19 +25,20 @@ internal sealed class SnapshotDownload(RaftStoreClientOptions options, ClusterId
         return new SnapshotResult(revision, lengthBytes, head.Header("RaftStore-Node"));
 
         // Only errors from reading the response are translated. Errors from the caller's stream pass through unchanged.
-        async ValueTask<int> ReadAsync(Stream source, byte[] target)
+        async ValueTask<int> ReadAsync()
         {
             try
             {
-                idleTimeout.CancelAfter(options.Timeout);
-                return await source.ReadAsync(target, idleTimeout.Token);
+                return await content.ReadAsync(buffer, caller).ConfigureAwait(false);
             }
-            catch (Exception e) when (e is HttpRequestException or IOException || (e is OperationCanceledException && !caller.IsCancellationRequested))
+            catch (IOException e)
             {
-                string what = e is OperationCanceledException ? $"sent nothing for {options.Timeout.TotalSeconds:0.#} s" : "closed the connection";
-                throw new RaftStoreException(Outcome.NotApplied, $"{endpoint.Authority} {what} after {lengthBytes} bytes of the snapshot",
-                    e)
-                { Detail = what, Endpoint = endpoint };
+                runner.ThrowIfInterrupted(caller);
+                (RaftStoreErrorCode code, string what) = content.IsCancelled
+                    ? (RaftStoreErrorCode.Timeout, $"sent nothing for {content.IdleTimeout.TotalSeconds:0.#} s")
+                    : (RaftStoreErrorCode.Unreachable, "closed the connection");
+                string message = $"{head.Endpoint.Authority} {what} after {lengthBytes} bytes of the snapshot";
+                throw new RaftStoreException(code, WriteOutcome.NotApplied, message, e.InnerException ?? e) { Detail = what, Endpoint = head.Endpoint };
             }
         }
     }

@@ -22,11 +22,14 @@ public sealed class WatchOptions
     /// <summary>Restricts the watch to writes, or to deletions including expirations; null reports all changes.</summary>
     public KeyChangeKind? Only { get; init; }
 
-    /// <summary>Whether to include the replaced or deleted item in each change.</summary>
+    /// <summary>Whether to include the replaced or deleted entry in each change.</summary>
     public bool WithPrevious { get; init; }
 
     /// <summary>Whether to leave out the values.</summary>
     public bool KeysOnly { get; init; }
+
+    /// <summary>Ends the watch with a <see cref="RaftStoreException"/> if no node has served it for this long; null keeps trying.</summary>
+    public TimeSpan? MaxOutage { get; init; }
 }
 
 /// <summary>All changes of one revision that a watch reports.</summary>
@@ -45,9 +48,9 @@ public sealed class KeyChange
     /// <summary>What happened.</summary>
     public required KeyChangeKind Kind { get; init; }
 
-    /// <summary>The new item. For a deletion, only the key and <see cref="KvItem.ModRevision"/> (the revision of the deletion) are meaningful.</summary>
-    public required KvItem Item { get; init; }
+    /// <summary>The new entry. For a deletion, only the key and <see cref="StoreEntry.ModRevision"/> (the revision of the deletion) are set.</summary>
+    public required StoreEntry Entry { get; init; }
 
-    /// <summary>The replaced or deleted item; null if there was none or <see cref="WatchOptions.WithPrevious"/> is false.</summary>
-    public KvItem? Previous { get; init; }
+    /// <summary>The replaced or deleted entry; null if there was none. A watch needs <see cref="WatchOptions.WithPrevious"/> for it.</summary>
+    public StoreEntry? Previous { get; init; }
 }

@@ -5,95 +5,105 @@ using System.Text.Json;
 namespace RaftStore.Client;
 
 /// <summary>Reads one watch, and continues on another node if the connection breaks.</summary>
-/// <param name="target">The request target without <c>from_revision</c>. It must already have at least one query parameter.</param>
-internal sealed class Watcher(RaftStoreClientOptions options, ClusterIdGuard cluster, EndpointSet endpoints, string target)
+internal sealed class Watcher(ClientContext context, RequestRunner runner, KeyRange range, WatchOptions options)
 {
-    /// <summary>How often a node sends a progress message even if nothing changes.</summary>
-    public const string ProgressInterval = "3s";
+    /// <summary>A node sends a progress message every 3 seconds. If nothing arrives for this long, the connection counts as broken.</summary>
+    private static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(5);
 
-    /// <summary>If nothing arrives for this long, the connection counts as broken.</summary>
-    private static readonly TimeSpan IdleTimeout = TimeSpan.FromSeconds(10);
+    private readonly string _target = RequestTarget.OfWatch(range, options).Add("progress", "3s").ToString();
 
     /// <summary>Returns changes until the caller stops.</summary>
-    /// <param name="from">The first revision to report; null to begin with the next change.</param>
-    /// <exception cref="RaftStoreException">The watch could not be started in time, or the next revision is compacted (status 410).</exception>
-    public async IAsyncEnumerable<WatchUpdate> RunAsync(long? from, [EnumeratorCancellation] CancellationToken caller)
+    /// <param name="present">The revision after which the watch begins; null if the options have a first revision.</param>
+    public async IAsyncEnumerable<WatchUpdate> RunAsync(Task<long>? present, [EnumeratorCancellation] CancellationToken caller)
     {
-        bool hasBegun = false;
-        while (true)
+        long from = options.FromRevision ?? await WaitAsync(present!, caller).ConfigureAwait(false) + 1;
+        bool hasBegun = present is not null;
+        for (NodeEndpoint? broken = null; ;)
         {
-            using HttpResponseMessage? message = await BeginAsync(from, hasBegun, caller);
-            if (message is null)
+            ApiResponse head = await OpenAsync(from, hasBegun, broken, caller).ConfigureAwait(false);
+            using (ResponseStream body = head.Stream!)
             {
-                continue;
-            }
-
-            using var idleTimeout = CancellationTokenSource.CreateLinkedTokenSource(caller);
-            idleTimeout.CancelAfter(IdleTimeout);
-            await using Stream body = await message.Content.ReadAsStreamAsync(idleTimeout.Token);
-            await using IAsyncEnumerator<SseItem<WatchMessage>> events =
-                SseParser.Create(body, static (_, data) => Parse(data)).EnumerateAsync(idleTimeout.Token).GetAsyncEnumerator(idleTimeout.Token);
-            while (await HasNextAsync(events, caller))
-            {
-                idleTimeout.CancelAfter(IdleTimeout);
-                WatchMessage next = events.Current.Data;
-                if (next.Resume > 0)
+                body.IdleTimeout = IdleTimeout;
+                IAsyncEnumerator<SseItem<WatchMessage>> events =
+                    SseParser.Create(body, static (_, data) => Parse(data)).EnumerateAsync(CancellationToken.None).GetAsyncEnumerator(CancellationToken.None);
+                await using (events.ConfigureAwait(false))
                 {
-                    throw Missed(next.Resume);
-                }
-
-                (hasBegun, from) = (true, next.Revision + 1);
-                if (next.Events is { } changes)
-                {
-                    yield return new WatchUpdate { Revision = next.Revision, Changes = [.. changes.Select(ToChange)] };
+                    while (await NextAsync(events, head, caller).ConfigureAwait(false) is { } next)
+                    {
+                        (hasBegun, from) = (true, next.Revision + 1);
+                        if (next.Events is { } changes)
+                        {
+                            yield return new WatchUpdate { Revision = next.Revision, Changes = [.. changes.Select(ToChange)] };
+                        }
+                    }
                 }
             }
 
-            endpoints.Failed(endpoints.First(prefersLeader: true));
-            await Task.Delay(options.RetryDelay, caller);
+            broken = head.Node;
+            await runner.PauseAsync(caller).ConfigureAwait(false);
         }
     }
 
-    private static WatchMessage Parse(ReadOnlySpan<byte> data) => JsonSerializer.Deserialize(data, ApiJson.Default.WatchMessage)!;
+    private static WatchMessage Parse(ReadOnlySpan<byte> data) =>
+        JsonSerializer.Deserialize(data, ApiJson.Default.WatchMessage) ?? throw new JsonException("an event is null");
 
     private static KeyChange ToChange(WatchEvent change) => new()
     {
         Kind = change.Type switch { "put" => KeyChangeKind.Put, "expire" => KeyChangeKind.Expire, _ => KeyChangeKind.Delete },
-        Item = change.Item,
-        Previous = change.Prev,
+        Entry = StoreEntry.Of(change.Item),
+        Previous = StoreEntry.OrNull(change.Prev),
     };
 
     private static RaftStoreException Missed(long resume)
     {
         string detail = string.Create(CultureInfo.InvariantCulture,
             $"changes are missing, because their history was compacted. Read the present keys, then watch from revision {resume} or later");
-        return new RaftStoreException(Outcome.NotApplied, detail) { Status = 410, Type = RaftStoreException.Compacted, Detail = detail };
+        return new(RaftStoreErrorCode.Compacted, WriteOutcome.NotApplied, detail) { Status = 410, Type = ErrorTypes.Compacted, Detail = detail };
     }
 
-    /// <returns>False if the connection broke or ended.</returns>
-    private static async ValueTask<bool> HasNextAsync(IAsyncEnumerator<SseItem<WatchMessage>> events, CancellationToken caller)
+    private async Task<long> WaitAsync(Task<long> present, CancellationToken caller)
     {
-        try
-        {
-            return await events.MoveNextAsync();
-        }
-        catch (Exception e) when (e is HttpRequestException or IOException || (e is OperationCanceledException && !caller.IsCancellationRequested))
-        {
-            return false;
-        }
+        await ((Task)present.WaitAsync(caller)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        runner.ThrowIfInterrupted(caller);
+        return await present.ConfigureAwait(false);
     }
 
-    /// <returns>Null if the watch has already begun and no node responds at the moment.</returns>
-    private async Task<HttpResponseMessage?> BeginAsync(long? from, bool hasBegun, CancellationToken caller)
+    /// <returns>Null if the connection broke or ended.</returns>
+    private async ValueTask<WatchMessage?> NextAsync(IAsyncEnumerator<SseItem<WatchMessage>> events, ApiResponse head, CancellationToken caller)
     {
+        runner.ThrowIfInterrupted(caller);
         try
         {
-            string whole = from is { } revision ? string.Create(CultureInfo.InvariantCulture, $"{target}&from_revision={revision}") : target;
-            return await new StreamOpener(options, cluster, endpoints).BeginAsync(whole, caller);
+            WatchMessage? next = await events.MoveNextAsync().ConfigureAwait(false) ? events.Current.Data : null;
+            return next is { Resume: > 0 } ? throw Missed(next.Resume) : next;
         }
-        catch (RaftStoreException e) when (hasBegun && e.Status is null or >= 500)
+        catch (IOException)
         {
             return null;
+        }
+        catch (JsonException e)
+        {
+            throw head.Malformed("an event cannot be read: " + e.Message, e);
+        }
+    }
+
+    /// <summary>Opens the stream. Once the watch has begun, only <see cref="WatchOptions.MaxOutage"/> ends the wait for a node.</summary>
+    private async Task<ApiResponse> OpenAsync(long from, bool hasBegun, NodeEndpoint? broken, CancellationToken caller)
+    {
+        string target = string.Create(CultureInfo.InvariantCulture, $"{_target}&from_revision={from}");
+        ApiRequest request = ApiRequest.Get(target, "watch") with { Stream = StreamKind.Watch, IsMultiplexed = true, Avoids = broken };
+        for (TimeSpan since = context.Now; ; await runner.PauseAsync(caller).ConfigureAwait(false))
+        {
+            TimeSpan left = ClientContext.Max((options.MaxOutage ?? TimeSpan.MaxValue) - (context.Now - since), AttemptMonitor.StallTime);
+            try
+            {
+                ApiResponse head = await runner.RunAsync(request with { Timeout = left }, caller).ConfigureAwait(false);
+                return head.Stream is null ? throw head.ToException() : head;
+            }
+            catch (RaftStoreException e) when (hasBegun && e.IsTransient && !(context.Now - since >= options.MaxOutage))
+            {
+                ClientLog.WatchInterrupted(context.Log, (context.Now - since).TotalSeconds, e.Message);
+            }
         }
     }
 }

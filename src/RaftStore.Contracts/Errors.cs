@@ -23,6 +23,9 @@ public static class ErrorTypes
     /// <summary>404: the lease does not exist, or has expired.</summary>
     public const string LeaseNotFound = Prefix + "lease-not-found";
 
+    /// <summary>409: somebody else holds the lock.</summary>
+    public const string LockHeld = Prefix + "lock-held";
+
     /// <summary>409: the new member does not respond at its peer address. A retry may succeed.</summary>
     public const string MemberUnreachable = Prefix + "member-unreachable";
 

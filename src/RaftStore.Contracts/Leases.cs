@@ -30,7 +30,8 @@ public sealed record LeaseList(IReadOnlyList<LeaseInfo> Leases, bool? More = nul
 /// <param name="Ttl">The time to live of the lock's lease: a duration of at least <c>1s</c>.</param>
 /// <param name="Wait">How long to wait for the lock, as a duration; <c>0s</c> does not wait.</param>
 /// <param name="Owner">The caller's name. If a caller with this name already holds the lock, the existing token is returned.</param>
-public sealed record AcquireLockRequest(string Ttl = "10s", string Wait = "30s", string? Owner = null);
+/// <param name="Detached">True to get a response at once, and keep the claim without a connection. A queued claim gets 202 and the token 0.</param>
+public sealed record AcquireLockRequest(string Ttl = "10s", string Wait = "30s", string? Owner = null, bool? Detached = null);
 
 /// <summary>A lock that is held.</summary>
 /// <param name="Token">The fencing token for <c>RaftStore-Fence</c>. Each holder gets a higher token than the previous holder.</param>

@@ -14,6 +14,30 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
     /// <summary>How often the other waiters check, in milliseconds.</summary>
     private const int OthersPollMs = 250;
 
+    private readonly LockWaiters _waiters = new(host);
+
+    /// <summary>Creates a claim that only its lease can end. With the ticket 0, no <see cref="LeaveLockCommand"/> matches the claim, so neither a broken
+    /// connection nor a late copy of the request can release the lock.</summary>
+    /// <returns>The claim, whose token is 0 while it waits; or the error.</returns>
+    public async ValueTask<(LockClaim? Claim, Problem? Problem)> ClaimDetachedAsync(ServiceCall call, AcquireLockCommand request, bool waits)
+    {
+        ChangeOutcome asked = await store.WriteAsync(call, request with { Ticket = 0, Waits = waits });
+        return asked.Problem is { } refused
+            ? (null, refused) : (new LockClaim(request.Name, request.Owner, asked.Result.Lease!.Value.Id, Ticket: 0, asked.Result.Version), null);
+    }
+
+    /// <summary>Waits until a detached claim holds its lock. This changes nothing, and does not renew the claim.</summary>
+    /// <returns>The fencing token, or 0 if the wait is over; or the error.</returns>
+    public async ValueTask<(long Token, Problem? Problem)> WaitForTurnAsync(ServiceCall call, string name, long lease, TimeSpan wait, CancellationToken caller)
+    {
+        using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(caller, host.Stopping);
+        long token = await _waiters.WaitAsync(name, lease, wait, end.Token);
+
+        // Check the permission last. A node that lags may not have known it when the wait began.
+        return !MayTakeLock(call.Caller, name) ? (0, Authorizer.Refuse(isAuthenticated: true))
+            : (token, token == 0 && host.Stopping.IsCancellationRequested ? OutcomeMapper.ShuttingDown() : null);
+    }
+
     /// <summary>Acquires a lock.</summary>
     /// <param name="request">The lock request. This method sets its <c>Ticket</c> and <c>Waits</c>.</param>
     /// <param name="waitMs">How long to wait for the lock.</param>

@@ -122,7 +122,7 @@ internal static class HttpEndpoints
     {
         LockEndpoints locks = routes.Create<LockEndpoints>();
         routes.MapGet("/v1/locks/{**name}", locks.HandleAsync).AsLongRunning()
-            .Describe<LockInfo>("Show who holds a lock", "consistency");
+            .Describe<LockInfo>("Show who holds a lock, or wait until a detached claim holds it", "consistency lease wait");
         routes.MapPost("/v1/locks/{**name}", locks.HandleAsync).AsLongRunning()
             .Describe<AcquireLockRequest, LockInfo>("Acquire a lock");
         routes.MapDelete("/v1/locks/{**name}", locks.HandleAsync)

@@ -9,6 +9,9 @@ internal sealed class LockEndpoints(LockService locks, BodyReader bodies, Common
 {
     private const string Prefix = "/v1/locks/";
 
+    /// <summary>The longest wait for a detached claim, in milliseconds. The client then asks again.</summary>
+    private const long MaxPollMs = 600_000;
+
     public ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
     {
         if (!LockNames.TryDecode(request.Target.Path[Prefix.Length..], out string name))
@@ -19,6 +22,7 @@ internal sealed class LockEndpoints(LockService locks, BodyReader bodies, Common
 
         return HttpMethods.IsPost(context.Request.Method) ? AcquireAsync(context, request, name)
             : HttpMethods.IsDelete(context.Request.Method) ? ReleaseAsync(context, request, name)
+            : new QueryReader(request.Target.Query).Seek("lease") ? WaitAsync(context, request, name)
             : GetAsync(context, request, name);
     }
 
@@ -49,8 +53,50 @@ internal sealed class LockEndpoints(LockService locks, BodyReader bodies, Common
         }
 
         AcquireLockCommand wanted = new(name, body.Owner ?? DefaultOwner(request.Call), ttlMs, Ticket: 0, Waits: false);
-        (LockClaim? claim, Problem? held) = await locks.AcquireAsync(request.Call, wanted, waitMs, context.RequestAborted);
-        return claim is null ? held : common.WriteJson(context.Response, new LockInfo(claim.Name, claim.Token, claim.Lease), claim.Token);
+        (LockClaim? claim, Problem? held) = body.Detached == true
+            ? await locks.ClaimDetachedAsync(request.Call, wanted, waits: waitMs > 0)
+            : await locks.AcquireAsync(request.Call, wanted, waitMs, context.RequestAborted);
+        return claim is null ? held : WriteClaim(context.Response, new LockInfo(claim.Name, claim.Token, claim.Lease));
+    }
+
+    private static Problem? ParseWait(RequestTarget target, out long lease, out long waitMs)
+    {
+        (lease, waitMs) = (0, 30_000);
+        QueryReader query = new(target.Query);
+        while (query.Next())
+        {
+            switch (query.Name)
+            {
+                case "lease" when long.TryParse(query.Value, NumberStyles.None, CultureInfo.InvariantCulture, out lease) && lease > 0:
+                case "wait" when ApiDuration.TryParse(query.Value, out waitMs) && waitMs <= MaxPollMs:
+                    break;
+                case "lease":
+                    return new Problem(ProblemType.InvalidParameter, "'lease' must be the id of your claim's lease.");
+                case "wait":
+                    return new Problem(ProblemType.InvalidParameter, "'wait' must be from 0s to 10m.");
+                default:
+                    return QueryReader.Unknown(query.Name);
+            }
+        }
+
+        return null;
+    }
+
+    private async ValueTask<Problem?> WaitAsync(HttpContext context, ApiRequest request, string name)
+    {
+        if (ParseWait(request.Target, out long lease, out long waitMs) is { } malformed)
+        {
+            return malformed;
+        }
+
+        (long token, Problem? refused) = await locks.WaitForTurnAsync(request.Call, name, lease, TimeSpan.FromMilliseconds(waitMs), context.RequestAborted);
+        return refused ?? WriteClaim(context.Response, new LockInfo(name, token, lease));
+    }
+
+    private Problem? WriteClaim(HttpResponse response, LockInfo claim)
+    {
+        response.StatusCode = claim.Token > 0 ? StatusCodes.Status200OK : StatusCodes.Status202Accepted;
+        return common.WriteJson(response, claim, claim.Token > 0 ? claim.Token : null);
     }
 
     private async ValueTask<Problem?> ReleaseAsync(HttpContext context, ApiRequest request, string name)

@@ -1,0 +1,41 @@
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
+
+namespace RaftStore.Client;
+
+/// <summary>What all parts of one client share: the options, the clock and the log.</summary>
+internal sealed class ClientContext(RaftStoreClientOptions options)
+{
+    private readonly long _origin = options.TimeProvider.GetTimestamp();
+
+    public RaftStoreClientOptions Options => options;
+
+    public ILogger Log { get; } = options.LoggerFactory?.CreateLogger(RaftStoreTelemetry.Name) ?? NullLogger.Instance;
+
+    /// <summary>The monotonic time since the client was created. Every point in time within the client is measured like this.</summary>
+    public TimeSpan Now => options.TimeProvider.GetElapsedTime(_origin);
+
+    public static TimeSpan Min(TimeSpan left, TimeSpan right) => left < right ? left : right;
+
+    public static TimeSpan Max(TimeSpan left, TimeSpan right) => left > right ? left : right;
+
+    /// <summary>Creates a stopped timer. Its callback does not inherit the caller's trace or log scopes.</summary>
+    public ITimer CreateTimer(Action callback)
+    {
+        using AsyncFlowControl? flow = ExecutionContext.IsFlowSuppressed() ? null : ExecutionContext.SuppressFlow();
+        return options.TimeProvider.CreateTimer(static state => ((Action)state!)(), callback, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+    }
+
+    /// <summary>Runs the user's code, and logs its exception.</summary>
+    public void RunCallback(string source, Action callback)
+    {
+        try
+        {
+            callback();
+        }
+        catch (Exception e)
+        {
+            ClientLog.CallbackFailed(Log, source, e);
+        }
+    }
+}

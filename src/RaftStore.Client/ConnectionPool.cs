@@ -1,0 +1,56 @@
+using System.Net;
+
+namespace RaftStore.Client;
+
+/// <summary>One HTTP handler, and the number of watches and lock waits that use it.</summary>
+internal sealed class ConnectionPool : IDisposable
+{
+    /// <summary>A node refuses long-running requests beyond 448 on one connection, before its limit of streams would make the handler open another.</summary>
+    private const int MaxLongRunning = 256;
+
+    private int _longRunning;
+
+    /// <param name="maxConnections">The limit of HTTP/1.1 connections to each node.</param>
+    public ConnectionPool(RaftStoreClientOptions options, int maxConnections)
+    {
+        SocketsHttpHandler handler = new()
+        {
+            AllowAutoRedirect = false,
+            UseProxy = false,
+            UseCookies = false,
+            AutomaticDecompression = DecompressionMethods.None,
+            ConnectTimeout = options.ConnectTimeout,
+            MaxConnectionsPerServer = maxConnections,
+            PooledConnectionIdleTimeout = TimeSpan.FromSeconds(60),
+            EnableMultipleHttp2Connections = true,
+
+            // Behind a load balancer, only a ping shows that the node at the end of a shared connection is frozen.
+            KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
+            KeepAlivePingDelay = TimeSpan.FromSeconds(1),
+            KeepAlivePingTimeout = TimeSpan.FromSeconds(2),
+
+            // The handler's own spans would show keys and probes. HttpTransport sends the trace context instead.
+            ActivityHeadersPropagator = null,
+        };
+        handler.SslOptions = options.Tls ?? handler.SslOptions;
+        Http = new HttpMessageInvoker(options.ConfigureHandler?.Invoke(handler) ?? handler);
+    }
+
+    public HttpMessageInvoker Http { get; }
+
+    /// <summary>Counts a long-running request; false if the pool is full.</summary>
+    public bool TryEnter()
+    {
+        if (Interlocked.Increment(ref _longRunning) <= MaxLongRunning)
+        {
+            return true;
+        }
+
+        Leave();
+        return false;
+    }
+
+    public void Leave() => Interlocked.Decrement(ref _longRunning);
+
+    public void Dispose() => Http.Dispose();
+}

@@ -1,0 +1,99 @@
+using System.Text.RegularExpressions;
+
+namespace RaftStore.Client;
+
+/// <summary>Parses connection strings; see <see cref="RaftStoreClientOptions.ApplyConnectionString"/>. No message shows text that may be a secret.</summary>
+internal static partial class ConnectionString
+{
+    private const int DefaultPort = 7400;
+
+    private static readonly string[] Names =
+    [
+        "Endpoints", "User", "Password", "Token", "Tls", "CaFile", "CertificateFile", "KeyFile", "ClusterId", "DiscoverMembers", "ExactlyOnce", "UseHttp2",
+        "Timeout", "AttemptTimeout", "ConnectTimeout",
+    ];
+
+    public static void Apply(string text, RaftStoreClientOptions options)
+    {
+        Dictionary<string, string> parts = string.IsNullOrWhiteSpace(text) ? throw Invalid("is empty. Use http://HOST:PORT,http://HOST:PORT") : Split(text);
+        options.User = parts.GetValueOrDefault("User") ?? options.User;
+        options.Password = parts.GetValueOrDefault("Password") ?? options.Password;
+        options.Token = parts.GetValueOrDefault("Token") ?? options.Token;
+        options.CaFile = parts.GetValueOrDefault("CaFile") ?? options.CaFile;
+        options.CertificateFile = parts.GetValueOrDefault("CertificateFile") ?? options.CertificateFile;
+        options.KeyFile = parts.GetValueOrDefault("KeyFile") ?? options.KeyFile;
+        options.ClusterId = parts.GetValueOrDefault("ClusterId") ?? options.ClusterId;
+        options.DiscoverMembers = Flag("DiscoverMembers") ?? options.DiscoverMembers;
+        options.ExactlyOnce = Flag("ExactlyOnce") ?? options.ExactlyOnce;
+        options.UseHttp2 = Flag("UseHttp2") ?? options.UseHttp2;
+        options.Timeout = Time("Timeout") ?? options.Timeout;
+        options.AttemptTimeout = Time("AttemptTimeout") ?? options.AttemptTimeout;
+        options.ConnectTimeout = Time("ConnectTimeout") ?? options.ConnectTimeout;
+        bool? isTls = Flag("Tls");
+        if (parts.TryGetValue("Endpoints", out string? endpoints))
+        {
+            string scheme = isTls ?? (options.CaFile ?? options.CertificateFile) is not null ? "https" : "http";
+            options.Endpoints = [.. endpoints.Split(',', StringSplitOptions.TrimEntries | StringSplitOptions.RemoveEmptyEntries)
+                .Select(endpoint => ParseEndpoint(endpoint, scheme))];
+        }
+
+        if (isTls is { } wanted && options.Endpoints.Any(endpoint => endpoint.Scheme == Uri.UriSchemeHttps != wanted))
+        {
+            throw Invalid("has a value for Tls that contradicts the scheme of an endpoint");
+        }
+
+        bool? Flag(string name) => !parts.TryGetValue(name, out string? value) ? null
+            : bool.TryParse(value, out bool flag) ? flag : throw Invalid($"has a bad value for {name}. Use true or false");
+
+        TimeSpan? Time(string name) => !parts.TryGetValue(name, out string? value) ? null
+            : ApiDuration.TryParse(value, out long ms) ? TimeSpan.FromMilliseconds(ms)
+            : throw Invalid($"has a bad value for {name}. Use a whole number with ms, s, m or h, such as 10s");
+    }
+
+    /// <summary>Quotes an endpoint for a message, unless it may contain credentials.</summary>
+    public static string Show(string endpoint) => endpoint.AsSpan().IndexOfAny('@', '=') < 0 ? $"'{endpoint}'" : "an address with '@' or '='";
+
+    private static Dictionary<string, string> Split(string text)
+    {
+        Dictionary<string, string> parts = [];
+        bool followsSecret = false;
+        int number = 0;
+        foreach (Match part in Part().Matches(text).Where(part => part.Value.Trim().TrimEnd(';').Length > 0))
+        {
+            string given = part.Groups["name"].Success ? part.Groups["name"].Value : number == 0 ? "Endpoints" : "";
+            number++;
+
+            // What follows an unquoted secret may be the rest of that secret.
+            string name = Array.Find(Names, known => known.Equals(given, StringComparison.OrdinalIgnoreCase)) ?? throw Invalid(
+                followsSecret ? $"has an unknown name in part {number}. If a password contains a semicolon, put it in quotes"
+                : given.Length == 0 ? $"has no Name= in part {number}" : $"has the unknown name '{given}'. Use {string.Join(", ", Names)}");
+            string quote = part.Groups["quote"].Value;
+            string value = quote.Length == 0 ? part.Groups["value"].Value.Trim() : part.Groups["value"].Value.Replace(quote + quote, quote);
+            if (quote.Length == 0 && value is ['"' or '\'', ..])
+            {
+                throw Invalid($"has an unclosed quote in {name}");
+            }
+
+            followsSecret = name is "Password" or "Token" && quote.Length == 0;
+            if (!parts.TryAdd(name, value))
+            {
+                throw Invalid($"has {name} twice");
+            }
+        }
+
+        return parts;
+    }
+
+    private static Uri ParseEndpoint(string text, string scheme)
+    {
+        bool hasPort = text.LastIndexOf(':') > text.LastIndexOf(']');
+        string url = text.Contains("://", StringComparison.Ordinal) ? text : hasPort ? $"{scheme}://{text}" : $"{scheme}://{text}:{DefaultPort}";
+        return Uri.TryCreate(url, UriKind.Absolute, out Uri? endpoint) && RaftStoreClientOptions.IsEndpoint(endpoint)
+            ? endpoint : throw Invalid($"has {Show(text)} in Endpoints. Use http://HOST:PORT or https://HOST:PORT, and separate other options with semicolons");
+    }
+
+    private static ArgumentException Invalid(string what) => new($"The RaftStore connection string {what}.");
+
+    [GeneratedRegex("""\G\s*(?:(?<name>[\w ]+?)\s*=\s*)?(?:(?<quote>["'])(?<value>(?:\k<quote>{2}|(?!\k<quote>).)*)\k<quote>\s*|(?<value>[^;]*))(?:;|\z)""")]
+    private static partial Regex Part();
+}

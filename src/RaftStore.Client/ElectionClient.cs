@@ -1,0 +1,63 @@
+using System.Runtime.CompilerServices;
+
+namespace RaftStore.Client;
+
+/// <summary>Elections, built on a lock and a key under the lock's lease.</summary>
+internal sealed class ElectionClient(IRaftStoreClient client) : IElectionClient
+{
+    public async Task<ILeadership> CampaignAsync(string name, StoreBytes value, LockOptions? options = null, CancellationToken cancellationToken = default)
+    {
+        while (true)
+        {
+            Leadership won = new(client, await client.Locks.AcquireAsync(name, options, cancellationToken).ConfigureAwait(false));
+            bool isLeader = false;
+            try
+            {
+                await won.ProclaimAsync(value, cancellationToken).ConfigureAwait(false);
+                isLeader = !won.Lost.IsCancellationRequested;
+            }
+            catch (RaftStoreException e) when (e.IsTransient || e.Code == RaftStoreErrorCode.FenceFailed)
+            {
+                // The lock may be lost already. Release it, and campaign again.
+            }
+            finally
+            {
+                if (!isLeader)
+                {
+                    await won.DisposeAsync().ConfigureAwait(false);
+                }
+            }
+
+            if (isLeader)
+            {
+                return won;
+            }
+        }
+    }
+
+    public Task<StoreEntry?> GetLeaderAsync(string name, CancellationToken cancellationToken = default) => client.GetAsync(name, cancellationToken);
+
+    public async IAsyncEnumerable<StoreEntry?> ObserveAsync(string name, [EnumeratorCancellation] CancellationToken cancellationToken = default)
+    {
+        await foreach (StoreView view in client.FollowAsync(KeyRange.Only(name), cancellationToken).ConfigureAwait(false))
+        {
+            yield return view.GetValueOrDefault(name);
+        }
+    }
+
+    private sealed class Leadership(IRaftStoreClient client, ILockHandle held) : ILeadership
+    {
+        public Fence Fence => held.Fence;
+
+        public long Lease => held.Lease;
+
+        public CancellationToken Lost => held.Lost;
+
+        public Task ProclaimAsync(StoreBytes value, CancellationToken cancellationToken = default) =>
+            client.PutAsync(Fence.Lock, value, new PutOptions { Lease = Lease, Fence = Fence }, cancellationToken);
+
+        public Task ResignAsync() => DisposeAsync().AsTask();
+
+        public ValueTask DisposeAsync() => held.DisposeAsync();
+    }
+}

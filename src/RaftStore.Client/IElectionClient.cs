@@ -1,0 +1,31 @@
+namespace RaftStore.Client;
+
+/// <summary>Leader elections. The leader holds the lock with the election's name, and publishes a value in the key with that name, as <c>kvctl elect</c>
+/// does.</summary>
+public interface IElectionClient
+{
+    /// <summary>Waits until this process is the leader, also through outages. Candidates are elected in order.</summary>
+    /// <param name="name">The election's name.</param>
+    /// <param name="value">What observers see, such as this process's address.</param>
+    /// <param name="options">The TTL and the label; null for the defaults.</param>
+    /// <param name="cancellationToken">Cancels the wait, not the leadership.</param>
+    Task<ILeadership> CampaignAsync(string name, StoreBytes value, LockOptions? options = null, CancellationToken cancellationToken = default);
+
+    /// <summary>Reads the leader's value.</summary>
+    /// <returns>Null if there is no leader.</returns>
+    Task<StoreEntry?> GetLeaderAsync(string name, CancellationToken cancellationToken = default);
+
+    /// <summary>Returns the leader's value now and after every change, until the caller stops. Null means that there is no leader.</summary>
+    IAsyncEnumerable<StoreEntry?> ObserveAsync(string name, CancellationToken cancellationToken = default);
+}
+
+/// <summary>The leadership of an election. Stop acting as the leader when <see cref="ILockHandle.Lost"/> is cancelled, and fence every write.</summary>
+public interface ILeadership : ILockHandle
+{
+    /// <summary>Publishes a new value.</summary>
+    /// <exception cref="RaftStoreException"><see cref="RaftStoreErrorCode.FenceFailed"/>: this process is no longer the leader.</exception>
+    Task ProclaimAsync(StoreBytes value, CancellationToken cancellationToken = default);
+
+    /// <summary>Gives up the leadership, so that the next candidate is elected. Disposing does the same.</summary>
+    Task ResignAsync();
+}

@@ -1,0 +1,41 @@
+namespace RaftStore.Client;
+
+/// <summary>Acquires locks. Waiters are served in order. Locks are not reentrant: a second acquisition waits for the first, even in one process.</summary>
+/// <remarks>A name has 1 to 1,024 bytes of UTF-8 and no zero byte. A caller needs permission to write the key with the same name.</remarks>
+public interface ILockClient
+{
+    /// <summary>Acquires a lock, and holds it until the result is disposed of. A call that is cancelled or times out leaves the lock's queue.</summary>
+    /// <param name="name">The lock's name.</param>
+    /// <param name="wait">How long to wait for the lock, also through outages. Zero does not wait; <see cref="Timeout.InfiniteTimeSpan"/> has no limit.</param>
+    /// <param name="options">The TTL and the label; null for the defaults.</param>
+    /// <param name="cancellationToken">Cancels the wait, not the lock.</param>
+    /// <returns>Null if the lock was not granted before the wait ended.</returns>
+    /// <exception cref="RaftStoreException">The request was refused, or the cluster did not accept it in time.</exception>
+    Task<ILockHandle?> TryAcquireAsync(string name, TimeSpan wait, LockOptions? options = null, CancellationToken cancellationToken = default);
+}
+
+/// <summary>A lock that this process holds and renews. Disposing of the handle releases the lock; it can be repeated, and never throws.</summary>
+public interface ILockHandle : IAsyncDisposable
+{
+    /// <summary>The fencing token. Send it with every write that the lock protects. Without it, this process could still write after a long pause, when
+    /// somebody else already holds the lock.</summary>
+    Fence Fence { get; }
+
+    /// <summary>The id of the lock's lease. Keys written under it are deleted when the lock is released or expires.</summary>
+    long Lease { get; }
+
+    /// <summary>Cancelled before anybody else can get the lock: shortly before it would expire, and when the handle or the client is disposed of. If somebody
+    /// revokes the lock's lease, the token is cancelled at the next renewal.</summary>
+    CancellationToken Lost { get; }
+}
+
+/// <summary>Options of a lock or an election.</summary>
+public sealed class LockOptions
+{
+    /// <summary>How long the lock outlives a dead holder; at least a second. The default is 10 seconds. With 3 seconds or more, a lock survives the election
+    /// of a new store leader at the server's default timeouts.</summary>
+    public TimeSpan Ttl { get; init; } = TimeSpan.FromSeconds(10);
+
+    /// <summary>A label that operators see, such as a host name; at most 900 bytes of UTF-8. Two callers with the same label exclude each other.</summary>
+    public string? Owner { get; init; }
+}

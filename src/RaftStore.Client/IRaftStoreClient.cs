@@ -1,0 +1,87 @@
+namespace RaftStore.Client;
+
+/// <summary>A client of one RaftStore cluster. <see cref="RaftStoreClientExtensions"/> adds text and JSON values, <c>UpdateAsync</c>, <c>Txn</c>,
+/// <c>ListAsync</c> and <c>FollowAsync</c> on top of these members.</summary>
+/// <remarks>Thread-safe; create one client and share it. A call is retried on other nodes until <see cref="RaftStoreClientOptions.Timeout"/>, and a retried
+/// write takes effect once. A failed call throws <see cref="RaftStoreException"/>, <see cref="RaftStoreCanceledException"/> or
+/// <see cref="RaftStoreDisposedException"/>. Each says whether a write may have been applied. Disposing of the client releases its locks and leases.</remarks>
+public interface IRaftStoreClient : IAsyncDisposable, IDisposable
+{
+    /// <summary>Raised when <see cref="State"/> changes. Handlers run on the thread pool, one event at a time. Their exceptions are logged.</summary>
+    event EventHandler<RaftStoreStateChangedEventArgs>? StateChanged;
+
+    /// <summary>What the client last saw of the cluster. An idle client without watches or locks may notice a failure only at its next call.</summary>
+    RaftStoreConnectionState State { get; }
+
+    /// <summary>Locks, for work that only one process may do at a time.</summary>
+    ILockClient Locks { get; }
+
+    /// <summary>Leases, for keys that live only as long as they are renewed.</summary>
+    ILeaseClient Leases { get; }
+
+    /// <summary>Leader elections.</summary>
+    IElectionClient Elections { get; }
+
+    /// <summary>Reads one key.</summary>
+    /// <returns>Null if the key does not exist.</returns>
+    Task<StoreEntry?> GetAsync(StoreBytes key, ReadOptions? options = null, CancellationToken cancellationToken = default);
+
+    /// <summary>Writes one key. When this returns, a majority has the write on disk. Without a lease or TTL, the key becomes permanent.</summary>
+    /// <returns>What was written. If the condition did not hold, <see cref="PutResult.Applied"/> is false; this does not throw.</returns>
+    Task<PutResult> PutAsync(StoreBytes key, StoreBytes value, PutOptions? options = null, CancellationToken cancellationToken = default);
+
+    /// <summary>Deletes one key. Deleting a missing key succeeds, with 0 deleted.</summary>
+    /// <returns>What was deleted. If the condition did not hold, <see cref="DeleteResult.Applied"/> is false; this does not throw.</returns>
+    Task<DeleteResult> DeleteAsync(StoreBytes key, DeleteOptions? options = null, CancellationToken cancellationToken = default);
+
+    /// <summary>Deletes every key of a range in one revision.</summary>
+    /// <exception cref="ArgumentException">The range is <see cref="KeyRange.All"/>, or the options have a condition.</exception>
+    Task<DeleteResult> DeleteRangeAsync(KeyRange range, DeleteOptions? options = null, CancellationToken cancellationToken = default);
+
+    /// <summary>Runs a transaction. <see cref="TxnBuilder.CommitAsync"/> calls this method.</summary>
+    Task<TxnResult> CommitAsync(TxnBuilder transaction, CancellationToken cancellationToken = default);
+
+    /// <summary>Lists a range in byte order, all as of one revision. If a connection breaks, the listing continues on another node.</summary>
+    /// <returns>At least one page, which may be empty. Only one page is in memory at a time.</returns>
+    /// <exception cref="RaftStoreException"><see cref="RaftStoreErrorCode.Compacted"/>: the revision was compacted before the listing ended.</exception>
+    IAsyncEnumerable<ListPage> ListPagesAsync(KeyRange range, ListOptions? options = null, CancellationToken cancellationToken = default);
+
+    /// <summary>Counts the keys of a range. Only the revision and the consistency of the options apply.</summary>
+    Task<long> CountAsync(KeyRange range, ListOptions? options = null, CancellationToken cancellationToken = default);
+
+    /// <summary>Returns every change to a range once and in order, until the caller stops. If a node fails, the watch continues on another node without
+    /// missing a change. While no node responds, the watch waits (see <see cref="WatchOptions.MaxOutage"/>) and <see cref="StateChanged"/> is raised.</summary>
+    /// <remarks>The watch begins when this method is called, not when it is enumerated: it reports every later write of this client. To be sure of other
+    /// clients' writes too, list the range and set <see cref="WatchOptions.FromRevision"/>, or use <c>FollowAsync</c>.</remarks>
+    /// <exception cref="RaftStoreException">The watch could not be started, or the next changes are <see cref="RaftStoreErrorCode.Compacted"/>.</exception>
+    IAsyncEnumerable<WatchUpdate> WatchAsync(KeyRange range, WatchOptions? options = null, CancellationToken cancellationToken = default);
+
+    /// <summary>Reads the store's current revision, confirmed by a majority. Needs valid credentials but no permission, so it suits a health check.</summary>
+    Task<long> GetRevisionAsync(CancellationToken cancellationToken = default);
+}
+
+/// <summary>What a client last saw of the cluster.</summary>
+public enum RaftStoreConnectionState
+{
+    /// <summary>No node has responded or failed yet. The client connects at its first call.</summary>
+    Connecting,
+
+    /// <summary>A node responds and knows a leader.</summary>
+    Connected,
+
+    /// <summary>Nodes respond, but none knows a leader. Only stale reads succeed.</summary>
+    NoLeader,
+
+    /// <summary>No node responds. The client keeps probing all of them.</summary>
+    Disconnected,
+}
+
+/// <summary>A change of <see cref="IRaftStoreClient.State"/>.</summary>
+public sealed class RaftStoreStateChangedEventArgs(RaftStoreConnectionState previous, RaftStoreConnectionState state) : EventArgs
+{
+    /// <summary>The state before the change.</summary>
+    public RaftStoreConnectionState Previous { get; } = previous;
+
+    /// <summary>The state after the change.</summary>
+    public RaftStoreConnectionState State { get; } = state;
+}

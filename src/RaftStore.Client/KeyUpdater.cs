@@ -1,0 +1,104 @@
+using System.Runtime.CompilerServices;
+
+namespace RaftStore.Client;
+
+/// <summary>Runs the read-modify-write loops of one client. Its updates of one key take turns, so they conflict only with other clients. A conflict is
+/// retried without backoff, because backoff would favor the client that has just won.</summary>
+/// <remarks>Thread-safe.</remarks>
+internal sealed class KeyUpdater
+{
+    /// <summary>After this long, an update goes ahead without its turn. Otherwise, during an outage, each would wait for all earlier ones to fail.</summary>
+    private static readonly TimeSpan MaxQueueTime = TimeSpan.FromSeconds(10);
+
+    private static readonly ConditionalWeakTable<IRaftStoreClient, KeyUpdater> OfClient = [];
+
+    private readonly Dictionary<StoreBytes, Turns> _turns = [];
+
+    public static async Task<StoreEntry> UpdateAsync(
+        IRaftStoreClient client, StoreBytes key, Func<StoreEntry?, StoreBytes> update, Fence? fence, CancellationToken caller)
+    {
+        KeyUpdater updater = OfClient.GetValue(client, static _ => new());
+        Turns turns = updater.Join(key);
+        bool hasTurn = false;
+        try
+        {
+            hasTurn = await WaitAsync(turns, caller).ConfigureAwait(false);
+            while (true)
+            {
+                if (await TryUpdateAsync(client, key, update, fence, caller).ConfigureAwait(false) is { } written)
+                {
+                    return written;
+                }
+            }
+        }
+        finally
+        {
+            updater.Leave(key, turns, hasTurn);
+        }
+    }
+
+    private static async Task<bool> WaitAsync(Turns turns, CancellationToken caller)
+    {
+        try
+        {
+            return await turns.WaitAsync(MaxQueueTime, caller).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException)
+        {
+            throw new RaftStoreCanceledException(WriteOutcome.NotApplied, caller);
+        }
+    }
+
+    /// <returns>Null after a conflict.</returns>
+    private static async Task<StoreEntry?> TryUpdateAsync(
+        IRaftStoreClient client, StoreBytes key, Func<StoreEntry?, StoreBytes> update, Fence? fence, CancellationToken caller)
+    {
+        StoreEntry? old = await client.GetAsync(key, caller).ConfigureAwait(false);
+        StoreBytes value = update(old);
+        PutOptions options = new() { Condition = WriteCondition.IfRevision(old?.ModRevision ?? 0), Lease = old?.Lease, Fence = fence };
+        PutResult put = await client.PutAsync(key, value, options, caller).ConfigureAwait(false);
+        return !put.Applied ? null : new StoreEntry(key, value)
+        {
+            CreateRevision = old?.CreateRevision ?? put.Revision,
+            ModRevision = put.Revision,
+            Version = put.Version,
+            Lease = old?.Lease ?? 0,
+        };
+    }
+
+    private Turns Join(StoreBytes key)
+    {
+        lock (_turns)
+        {
+            if (!_turns.TryGetValue(key, out Turns? turns))
+            {
+                // The key is copied, because the entry may outlive this call.
+                _turns.Add(key.ToArray(), turns = new());
+            }
+
+            turns.Users++;
+            return turns;
+        }
+    }
+
+    private void Leave(StoreBytes key, Turns turns, bool hasTurn)
+    {
+        if (hasTurn)
+        {
+            turns.Release();
+        }
+
+        lock (_turns)
+        {
+            if (--turns.Users == 0)
+            {
+                _turns.Remove(key);
+            }
+        }
+    }
+
+    private sealed class Turns() : SemaphoreSlim(1)
+    {
+        public int Users { get; set; }
+    }
+}

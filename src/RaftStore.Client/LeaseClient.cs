@@ -1,0 +1,78 @@
+namespace RaftStore.Client;
+
+/// <inheritdoc cref="ILeaseClient"/>
+internal sealed class LeaseClient(RequestRunner runner, LeaseKeeper keeper) : ILeaseClient
+{
+    private const string LeasesTarget = "/v1/leases";
+
+    /// <summary>A renewal is idempotent, so it is repeated like a read.</summary>
+    public static ApiRequest KeepAlive(long id) =>
+        new() { Operation = "keepalive", Method = HttpMethod.Post, Target = $"{Target(id)}/keepalive", PrefersLeader = true, IsMultiplexed = true };
+
+    /// <summary>Revokes a lease whose id the cluster chose. Such an id is never used again, so the request can be repeated without a session.</summary>
+    public static ApiRequest Release(long id) => ApiRequest.Write(HttpMethod.Delete, Target(id), "release") with { IsRepeatable = true, IsCleanup = true };
+
+    public async Task<LeaseStatus> GrantAsync(TimeSpan ttl, long? id = null, CancellationToken cancellationToken = default) =>
+        Read(await runner.RunAsync(Grant(ttl, id), cancellationToken).ConfigureAwait(false));
+
+    public async Task<ILeaseHandle> HoldAsync(TimeSpan ttl, CancellationToken cancellationToken = default)
+    {
+        HeldLease lease = (await keeper.CreateAsync(Grant(ttl, id: null), ttl, response => (Read(response).Id, 0), cancellationToken).ConfigureAwait(false))
+            .Lease!;
+        try
+        {
+            if (await lease.TryActivateAsync(cancellationToken).ConfigureAwait(false))
+            {
+                return lease;
+            }
+
+            runner.ThrowIfInterrupted(cancellationToken);
+            throw new RaftStoreException(RaftStoreErrorCode.Timeout, WriteOutcome.NotApplied, "The lease expired before its grant was confirmed.");
+        }
+        catch
+        {
+            await LeaseKeeper.AbandonAsync(lease.DisposeAsync().AsTask()).ConfigureAwait(false);
+            throw;
+        }
+    }
+
+    public async Task<LeaseStatus?> KeepAliveAsync(long id, CancellationToken cancellationToken = default) =>
+        ReadOrNull(await runner.RunAsync(KeepAlive(id), cancellationToken).ConfigureAwait(false));
+
+    public async Task<LeaseStatus?> GetAsync(long id, bool withKeys = false, CancellationToken cancellationToken = default) =>
+        ReadOrNull(await runner.RunAsync(ApiRequest.Get(Target(id) + (withKeys ? "?keys=true" : ""), "get-lease"), cancellationToken).ConfigureAwait(false));
+
+    public async Task<IReadOnlyList<LeaseStatus>> ListAsync(CancellationToken cancellationToken = default)
+    {
+        ApiResponse response = await runner.RunAsync(ApiRequest.Get(LeasesTarget, "list-leases"), cancellationToken).ConfigureAwait(false);
+        return [.. response.Read(ApiJson.Default.LeaseList).Leases.Select(lease => ToStatus(response, lease))];
+    }
+
+    public async Task<long?> RevokeAsync(long id, CancellationToken cancellationToken = default)
+    {
+        ApiRequest request = ApiRequest.Write(HttpMethod.Delete, Target(id), "revoke") with { UsesSession = true };
+        ApiResponse response = await runner.RunAsync(request, cancellationToken).ConfigureAwait(false);
+        return response.Code == RaftStoreErrorCode.LeaseNotFound ? null : response.Read(ApiJson.Default.DeleteResponse).Deleted;
+    }
+
+    private static string Target(long id) => string.Create(CultureInfo.InvariantCulture, $"{LeasesTarget}/{id}");
+
+    private static ApiRequest Grant(TimeSpan ttl, long? id)
+    {
+        GrantLeaseRequest body = new(ApiDuration.Format(ttl), id?.ToString(CultureInfo.InvariantCulture));
+        return ApiRequest.Write(HttpMethod.Post, LeasesTarget, "grant").WithJson(body, ApiJson.Default.GrantLeaseRequest) with { UsesSession = true };
+    }
+
+    private static LeaseStatus? ReadOrNull(ApiResponse response) => response.Code == RaftStoreErrorCode.LeaseNotFound ? null : Read(response);
+
+    private static LeaseStatus Read(ApiResponse response) => ToStatus(response, response.Read(ApiJson.Default.LeaseInfo));
+
+    private static LeaseStatus ToStatus(ApiResponse response, LeaseInfo lease) => new(lease.Id, Duration(response, lease.Ttl))
+    {
+        Remaining = lease.Remaining is { } remaining ? Duration(response, remaining) : null,
+        Keys = lease.Keys?.Select(key => new StoreBytes(key)).ToArray(),
+    };
+
+    private static TimeSpan Duration(ApiResponse response, string text) => ApiDuration.TryParse(text, out long milliseconds)
+        ? TimeSpan.FromMilliseconds(milliseconds) : throw response.Malformed($"'{text}' is not a duration");
+}

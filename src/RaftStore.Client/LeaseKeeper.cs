@@ -1,0 +1,147 @@
+namespace RaftStore.Client;
+
+/// <summary>Owns the leases and lock claims of one client, from the request that creates them to their release. While there are any, a dedicated thread
+/// tells their holders of a loss. A timer would fire late in a starved thread pool, which is just when renewals fail too.</summary>
+/// <remarks>Thread-safe.</remarks>
+internal sealed class LeaseKeeper(ClientContext context, RequestRunner runner)
+{
+    /// <summary>How long disposal waits for a release. This covers an election, in real time.</summary>
+    public static readonly TimeSpan ReleaseTimeout = TimeSpan.FromSeconds(5);
+
+    /// <summary>How long a cancelled call waits for its lease to be revoked, before that continues in the background.</summary>
+    private static readonly TimeSpan AbandonTimeout = TimeSpan.FromMilliseconds(250);
+
+    /// <summary>The longest sleep of the thread. A lease that has just become active has more time left than this: 45 % of at least a second.</summary>
+    private static readonly TimeSpan MaxSleep = TimeSpan.FromMilliseconds(250);
+
+    private readonly HashSet<HeldLease> _leases = [];
+    private readonly HashSet<Task> _requests = [];
+    private bool _hasThread;
+    private bool _isClosed;
+
+    /// <summary>Sends a request that creates a lease. The request is never cancelled, because its lease could then not be revoked.</summary>
+    /// <param name="read">Reads the response. A lease id of 0 means that nothing was created.</param>
+    /// <returns>The lease, which is being renewed, and its fencing token if it has one.</returns>
+    public async Task<(HeldLease? Lease, long Token)> CreateAsync(
+        ApiRequest request, TimeSpan ttl, Func<ApiResponse, (long Id, long Token)> read, CancellationToken caller)
+    {
+        runner.ThrowIfInterrupted(caller);
+        Task<(HeldLease? Lease, long Token)> creating = RequestAsync(request with { IsCleanup = true }, ttl, read);
+        Track(creating);
+        try
+        {
+            return await creating.WaitAsync(caller).ConfigureAwait(false);
+        }
+        catch (OperationCanceledException)
+        {
+            bool isUndone = await AbandonAsync(UndoAsync(creating)).ConfigureAwait(false);
+            throw new RaftStoreCanceledException(isUndone ? WriteOutcome.NotApplied : WriteOutcome.Unknown, caller);
+        }
+    }
+
+    /// <summary>Waits briefly for the cleanup after a call that has failed or was cancelled.</summary>
+    /// <returns>Whether the cleanup has succeeded.</returns>
+    public static async Task<bool> AbandonAsync(Task cleanup)
+    {
+        await cleanup.WaitAsync(AbandonTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        return cleanup.IsCompletedSuccessfully;
+    }
+
+    public void Remove(HeldLease lease)
+    {
+        lock (_leases)
+        {
+            _leases.Remove(lease);
+        }
+    }
+
+    /// <summary>Releases all leases, including those that are still being created.</summary>
+    public async Task CloseAsync()
+    {
+        (HeldLease[] leases, Task[] requests) = Close();
+        await Task.WhenAll([.. leases.Select(lease => lease.DisposeAsync().AsTask()), .. requests]).WaitAsync(ReleaseTimeout)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+    }
+
+    private static async Task UndoAsync(Task<(HeldLease? Lease, long Token)> creating)
+    {
+        if ((await creating.ConfigureAwait(false)).Lease is { } lease)
+        {
+            await lease.DisposeAsync().ConfigureAwait(false);
+        }
+    }
+
+    private (HeldLease[] Leases, Task[] Requests) Close()
+    {
+        lock (_leases)
+        {
+            _isClosed = true;
+            return ([.. _leases], [.. _requests]);
+        }
+    }
+
+    private void Track(Task request)
+    {
+        lock (_leases)
+        {
+            _requests.RemoveWhere(static earlier => earlier.IsCompleted);
+            _requests.Add(request);
+        }
+    }
+
+    private async Task<(HeldLease? Lease, long Token)> RequestAsync(ApiRequest request, TimeSpan ttl, Func<ApiResponse, (long Id, long Token)> read)
+    {
+        TimeSpan sentAt = context.Now;
+        (long id, long token) = read(await runner.RunAsync(request, CancellationToken.None).ConfigureAwait(false));
+        if (id == 0)
+        {
+            return (null, 0);
+        }
+
+        HeldLease lease = new(context, runner, this, id, ttl, sentAt);
+        if (!TryAdd(lease))
+        {
+            await lease.DisposeAsync().ConfigureAwait(false);
+            throw new RaftStoreDisposedException(WriteOutcome.NotApplied);
+        }
+
+        return (lease, token);
+    }
+
+    private bool TryAdd(HeldLease lease)
+    {
+        lock (_leases)
+        {
+            if (!_isClosed && _leases.Add(lease) && !_hasThread)
+            {
+                _hasThread = true;
+                new Thread(Watch) { IsBackground = true, Name = "raftstore-leases" }.UnsafeStart();
+            }
+
+            return !_isClosed;
+        }
+    }
+
+    private void Watch()
+    {
+        lock (_leases)
+        {
+            for (TimeSpan sleep = MaxSleep; _hasThread; _hasThread = _leases.Count > 0)
+            {
+                Monitor.Wait(_leases, sleep);
+                sleep = MaxSleep;
+                foreach (HeldLease lease in _leases)
+                {
+                    if (lease.Remaining is { Ticks: > 0 } remaining)
+                    {
+                        sleep = ClientContext.Min(sleep, remaining + TimeSpan.FromMilliseconds(1));
+                    }
+                    else
+                    {
+                        lease.Lose("it could not be renewed in time");
+                    }
+                }
+            }
+        }
+    }
+}

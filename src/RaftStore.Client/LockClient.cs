@@ -1,0 +1,124 @@
+namespace RaftStore.Client;
+
+/// <summary>Acquires a lock in two steps. First it creates a detached claim, which holds the lock or a place in the queue. From then on the client knows the
+/// claim's lease: it renews the lease itself, and revokes it to leave. Then it waits with a read that any node can serve.</summary>
+internal sealed class LockClient(ClientContext context, RequestRunner runner, LeaseKeeper keeper) : ILockClient
+{
+    /// <summary>How long one request waits for the lock. This is below the idle timeouts of common proxies.</summary>
+    private static readonly TimeSpan PollTime = TimeSpan.FromSeconds(20);
+
+    public async Task<ILockHandle?> TryAcquireAsync(string name, TimeSpan wait, LockOptions? options = null, CancellationToken cancellationToken = default)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(name);
+        options ??= new LockOptions();
+        wait = wait == Timeout.InfiniteTimeSpan || wait > RaftStoreClientOptions.MaxTime ? TimeSpan.MaxValue : wait;
+        ArgumentOutOfRangeException.ThrowIfLessThan(wait, TimeSpan.Zero);
+
+        // The server gives all requests with one owner the same claim, so each acquisition has its own owner. Its retries then find its claim again.
+        string id = Guid.NewGuid().ToString("N");
+        AcquireLockRequest body = new(ApiDuration.Format(options.Ttl), wait > TimeSpan.Zero ? "1s" : "0s", options.Owner is { } label ? $"{label} ({id})" : id)
+        {
+            Detached = true,
+        };
+        ApiRequest request = ApiRequest.Write(HttpMethod.Post, Target(name), "lock").WithJson(body, ApiJson.Default.AcquireLockRequest);
+        request = request with { IsRepeatable = true, UsesSession = true };
+        for (TimeSpan startedAt = context.Now; ; await runner.PauseAsync(cancellationToken).ConfigureAwait(false))
+        {
+            try
+            {
+                (HeldLease? claim, long token) = await keeper.CreateAsync(request, options.Ttl, ReadClaim, cancellationToken).ConfigureAwait(false);
+                if (claim is not null && await HoldAsync(name, claim, token, Left(), cancellationToken).ConfigureAwait(false) is { } held)
+                {
+                    return held;
+                }
+
+                if (Left() <= TimeSpan.Zero)
+                {
+                    return null;
+                }
+
+                // The claim expired during an outage, or the queue is full.
+            }
+            catch (RaftStoreException e) when (Outlasts(e) && Left() > TimeSpan.Zero)
+            {
+                ClientLog.BackgroundFailed(context.Log, request.Operation, e);
+            }
+
+            TimeSpan Left() => wait - (context.Now - startedAt);
+        }
+    }
+
+    private static string Target(string name) => name is "." or ".."
+        ? throw new ArgumentException("A lock cannot be named '.' or '..'.", nameof(name)) : "/v1/locks/" + Uri.EscapeDataString(name);
+
+    private static (long Lease, long Token) ReadClaim(ApiResponse response) => response.Problem.Type != ErrorTypes.LockHeld
+        && response.Read(ApiJson.Default.LockInfo) is var claim ? (claim.Lease, claim.Token) : default;
+
+    /// <summary>Whether a wait continues after an error.</summary>
+    private bool Outlasts(RaftStoreException error) =>
+        error.IsTransient && (error.Code != RaftStoreErrorCode.Unreachable || context.Options.UnreachableRounds is null);
+
+    /// <summary>Waits until a claim holds its lock. Revokes the claim in every other case.</summary>
+    /// <returns>Null if the wait is over, or the claim has ended.</returns>
+    private async Task<HeldLock?> HoldAsync(string name, HeldLease claim, long token, TimeSpan wait, CancellationToken caller)
+    {
+        HeldLock? held = null;
+        try
+        {
+            token = token > 0 || wait <= TimeSpan.Zero ? token : await WaitAsync(name, claim, wait, caller).ConfigureAwait(false);
+            held = token > 0 && await claim.TryActivateAsync(caller).ConfigureAwait(false) ? new HeldLock(new Fence(name, token), claim) : null;
+        }
+        finally
+        {
+            if (held is null)
+            {
+                await LeaseKeeper.AbandonAsync(claim.DisposeAsync().AsTask()).ConfigureAwait(false);
+            }
+        }
+
+        if (held is null)
+        {
+            runner.ThrowIfInterrupted(caller);
+        }
+
+        return held;
+    }
+
+    /// <returns>The fencing token; 0 if the wait is over or cancelled, or the claim has ended.</returns>
+    private async Task<long> WaitAsync(string name, HeldLease claim, TimeSpan wait, CancellationToken caller)
+    {
+        using CancellationTokenSource end = new(wait > RaftStoreClientOptions.MaxTime ? Timeout.InfiniteTimeSpan : wait, context.Options.TimeProvider);
+        using CancellationTokenSource any = CancellationTokenSource.CreateLinkedTokenSource(caller, claim.Lost, end.Token);
+        string target = string.Create(CultureInfo.InvariantCulture, $"{Target(name)}?lease={claim.Id}&wait={ApiDuration.Format(PollTime)}");
+        ApiRequest request = ApiRequest.Get(target, "lock-wait") with { Wait = PollTime, IsMultiplexed = true };
+        while (true)
+        {
+            try
+            {
+                if ((await runner.RunAsync(request, any.Token).ConfigureAwait(false)).Read(ApiJson.Default.LockInfo).Token is > 0 and var token)
+                {
+                    return token;
+                }
+            }
+            catch (RaftStoreException e) when (Outlasts(e))
+            {
+                ClientLog.BackgroundFailed(context.Log, request.Operation, e);
+            }
+            catch (OperationCanceledException)
+            {
+                return 0;
+            }
+        }
+    }
+
+    private sealed class HeldLock(Fence fence, HeldLease lease) : ILockHandle
+    {
+        public Fence Fence => fence;
+
+        public long Lease => lease.Id;
+
+        public CancellationToken Lost => lease.Lost;
+
+        public ValueTask DisposeAsync() => lease.DisposeAsync();
+    }
+}

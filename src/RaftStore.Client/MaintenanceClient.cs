@@ -1,0 +1,89 @@
+using System.Text.Json.Serialization.Metadata;
+
+namespace RaftStore.Client;
+
+/// <summary>Reads the cluster's status, and manages its settings, history and snapshots. Thread-safe.</summary>
+public sealed class MaintenanceClient
+{
+    private const string SettingsTarget = "/v1/cluster/settings";
+
+    private readonly RequestRunner _runner;
+
+    internal MaintenanceClient(RequestRunner runner) => _runner = runner;
+
+    /// <summary>Gets the status of one node. The request is never sent to another endpoint.</summary>
+    public Task<NodeStatus> StatusAsync(Uri endpoint, CancellationToken cancellationToken = default) =>
+        SendAsync(ApiRequest.Get("/v1/status") with { OnlyEndpoint = endpoint }, ApiJson.Default.NodeStatus, cancellationToken);
+
+    /// <summary>Gets the members and the leader. The request goes to the leader first, because only the leader knows the members' health.</summary>
+    /// <param name="endpoint">The node to query; null if any node may respond.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    public Task<ClusterStatus> ClusterAsync(Uri? endpoint = null, CancellationToken cancellationToken = default) =>
+        SendAsync(ApiRequest.Get("/v1/cluster") with { OnlyEndpoint = endpoint }, ApiJson.Default.ClusterStatus, cancellationToken);
+
+    /// <summary>Gets the state of the automatic backups. The request goes to the leader first, because the leader writes the backups.</summary>
+    /// <param name="endpoint">The node to query; null if any node may respond.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    public Task<BackupStatus> BackupsAsync(Uri? endpoint = null, CancellationToken cancellationToken = default) =>
+        SendAsync(ApiRequest.Get("/v1/backups") with { OnlyEndpoint = endpoint }, ApiJson.Default.BackupStatus, cancellationToken);
+
+    /// <summary>Drops the history before a revision. Current values are kept.</summary>
+    /// <returns>The store's revision.</returns>
+    /// <exception cref="RaftStoreException"><see cref="RaftStoreErrorCode.Compacted"/> or <see cref="RaftStoreErrorCode.FutureRevision"/>.</exception>
+    public async Task<long> CompactAsync(long revision, CancellationToken cancellationToken = default)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegative(revision);
+        ApiRequest call = ApiRequest.Write(HttpMethod.Post, "/v1/compact").WithJson(new(revision), ApiJson.Default.CompactRequest);
+        return (await SendAsync(call with { UsesSession = true }, ApiJson.Default.CompactResponse, cancellationToken).ConfigureAwait(false)).Revision;
+    }
+
+    /// <summary>Raises the revision above all revisions of another store, and drops all history. Call this method before migrating from the other store, so
+    /// that this cluster reports the other store's revisions as compacted.</summary>
+    /// <param name="aboveRevision">The other store's last known revision; 0 if unknown.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    /// <returns>The store's new revision.</returns>
+    /// <exception cref="RaftStoreException">Status 400: the revision would exceed 2^50. Status 503: a member has not been upgraded.</exception>
+    public async Task<long> BumpRevisionAsync(long aboveRevision, CancellationToken cancellationToken = default)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegative(aboveRevision);
+        ApiRequest call = ApiRequest.Write(HttpMethod.Post, "/v1/revision/bump").WithJson(new(aboveRevision), ApiJson.Default.BumpRevisionRequest);
+        return (await SendAsync(call, ApiJson.Default.CompactResponse, cancellationToken).ConfigureAwait(false)).Revision;
+    }
+
+    /// <summary>Writes a snapshot of the whole store, as of one revision, to a stream. <see cref="RaftStoreClientOptions.Timeout"/> limits the wait for the
+    /// first byte, and each later pause in the download.</summary>
+    /// <param name="stream">Receives the bytes of a snapshot file. The file's checksums are not verified here.</param>
+    /// <param name="consistency">How recent the snapshot must be.</param>
+    /// <param name="progress">Receives the number of bytes written so far, on the writing thread.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    /// <exception cref="RaftStoreException">No node sent a snapshot, or the download was interrupted and the stream holds a partial snapshot.</exception>
+    public Task<SnapshotResult> SnapshotAsync(
+        Stream stream, ReadConsistency consistency = ReadConsistency.Linearizable, IProgress<long>? progress = null,
+        CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(stream);
+        return SnapshotDownload.RunAsync(_runner, Read("/v1/snapshot", consistency), stream, progress, cancellationToken);
+    }
+
+    /// <summary>Reads the cluster's settings.</summary>
+    public async Task<ClusterSettings> SettingsAsync(
+        ReadConsistency consistency = ReadConsistency.Linearizable, CancellationToken cancellationToken = default) =>
+        ClusterSettings.Read(await _runner.RunAsync(Read(SettingsTarget, consistency), cancellationToken).ConfigureAwait(false));
+
+    /// <summary>Changes one or more settings atomically.</summary>
+    /// <param name="changes">The new values by name. A value that has only digits is sent as a number, any other value as a string.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    /// <returns>All settings after the change.</returns>
+    /// <exception cref="RaftStoreException">Status 400: a setting is unknown or out of range, and nothing was changed.</exception>
+    public async Task<ClusterSettings> ChangeSettingsAsync(IReadOnlyDictionary<string, string> changes, CancellationToken cancellationToken = default)
+    {
+        ApiRequest call = ApiRequest.Write(HttpMethod.Patch, SettingsTarget).WithJson(ClusterSettings.ToJson(changes), ApiJson.Default.Settings);
+        return ClusterSettings.Read(await _runner.RunAsync(call with { UsesSession = true }, cancellationToken).ConfigureAwait(false));
+    }
+
+    private static ApiRequest Read(string path, ReadConsistency consistency) =>
+        ApiRequest.Get(consistency == ReadConsistency.Stale ? path + "?consistency=stale" : path, consistency: consistency);
+
+    private async Task<T> SendAsync<T>(ApiRequest call, JsonTypeInfo<T> type, CancellationToken cancellationToken) =>
+        (await _runner.RunAsync(call, cancellationToken).ConfigureAwait(false)).Read(type);
+}

@@ -1,0 +1,99 @@
+namespace RaftStore.Client;
+
+/// <summary>Adds the addresses that the members advertise to the endpoints, and keeps them current.</summary>
+/// <remarks>Thread-safe.</remarks>
+internal sealed class MemberDiscovery : IDisposable
+{
+    private static readonly TimeSpan Interval = TimeSpan.FromSeconds(30);
+
+    /// <summary>The delay after a failure or an election, and the first delay while a member's address is unknown.</summary>
+    private static readonly TimeSpan SoonDelay = TimeSpan.FromMilliseconds(500);
+
+    private readonly object _gate = new();
+    private readonly ClientContext _context;
+    private readonly RequestRunner _runner;
+    private readonly ITimer _timer;
+    private readonly TaskCompletionSource _first = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private TimeSpan _delay = SoonDelay;
+
+    /// <summary>When the next refresh begins; null before <see cref="StartAsync"/>. It is in the past while a refresh runs.</summary>
+    private TimeSpan? _dueAt;
+
+    public MemberDiscovery(ClientContext context, RequestRunner runner)
+    {
+        (_context, _runner) = (context, runner);
+        _timer = context.CreateTimer(() => _ = RefreshAsync());
+    }
+
+    /// <summary>Starts the first refresh, unless it has begun already.</summary>
+    /// <returns>Completes when the first refresh has ended.</returns>
+    public Task StartAsync()
+    {
+        lock (_gate)
+        {
+            if (_dueAt is null)
+            {
+                Schedule(TimeSpan.Zero);
+            }
+        }
+
+        return _first.Task;
+    }
+
+    /// <summary>Refreshes soon, because the members may have changed.</summary>
+    public void Hurry()
+    {
+        lock (_gate)
+        {
+            if (_dueAt > _context.Now + SoonDelay)
+            {
+                Schedule(SoonDelay);
+            }
+        }
+    }
+
+    public void Dispose()
+    {
+        _timer.Dispose();
+        _first.TrySetResult();
+    }
+
+    private async Task RefreshAsync()
+    {
+        TimeSpan next = _delay;
+        try
+        {
+            ApiRequest request = ApiRequest.Get("/v1/cluster", "discover") with { IsBackground = true };
+            ClusterStatus cluster = (await _runner.RunAsync(request, CancellationToken.None).ConfigureAwait(false)).Read(ApiJson.Default.ClusterStatus);
+
+            // Credentials must never move from https to http.
+            string scheme = _context.Options.Endpoints.Any(seed => seed.Scheme == Uri.UriSchemeHttps) ? Uri.UriSchemeHttps : Uri.UriSchemeHttp;
+            Uri[] addresses = [.. cluster.Members.Select(member => Uri.TryCreate(member.Client, UriKind.Absolute, out Uri? address) ? address : null)
+                .Where(address => RaftStoreClientOptions.IsEndpoint(address) && address!.Scheme == scheme).OfType<Uri>()];
+            bool isComplete = cluster.Leader is not null && cluster.Members.All(member => !string.IsNullOrEmpty(member.Client));
+
+            // A node without a leader may know only some addresses, so nothing is forgotten then.
+            _runner.Advertise(isComplete ? addresses : [.. addresses.Union(_runner.Endpoints.All.Select(node => node.Address))]);
+            next = isComplete ? Interval : next;
+        }
+        catch (Exception e)
+        {
+            // A wrong password must not be repeated quickly: the server would lock the user out.
+            next = e is RaftStoreException { IsTransient: true } ? next : Interval;
+            ClientLog.BackgroundFailed(_context.Log, "discover", e);
+        }
+
+        _first.TrySetResult();
+        lock (_gate)
+        {
+            _delay = next == Interval ? SoonDelay : ClientContext.Min(2 * _delay, Interval);
+            Schedule(next);
+        }
+    }
+
+    private void Schedule(TimeSpan delay)
+    {
+        _dueAt = _context.Now + delay;
+        _timer.Change(delay, Timeout.InfiniteTimeSpan);
+    }
+}

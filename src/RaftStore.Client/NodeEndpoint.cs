@@ -1,0 +1,49 @@
+namespace RaftStore.Client;
+
+/// <summary>One address, and what the client knows about the node behind it. The knowledge only steers requests: an error costs time, but never causes a
+/// wrong response. So any thread may read these properties without a lock.</summary>
+/// <param name="isSeed">True if the user gave the address; false if a member advertised it.</param>
+internal sealed class NodeEndpoint(Uri address, bool isSeed)
+{
+    public Uri Address => address;
+
+    /// <summary>The scheme, host and port, without a trailing slash.</summary>
+    public string Origin { get; } = address.GetLeftPart(UriPartial.Authority);
+
+    public bool IsSeed { get; } = isSeed;
+
+    /// <summary>Whether requests may be sent here. An advertised address must first respond to a probe.</summary>
+    public bool IsVerified { get; set; } = isSeed;
+
+    /// <summary>The circuit breaker: false while it is open.</summary>
+    public bool IsReachable { get; set; } = isSeed;
+
+    /// <summary>Whether the node is reachable, and not cut off from a leader that another node knows.</summary>
+    public bool IsHealthy { get; set; } = isSeed;
+
+    public bool HasResponded { get; set; }
+
+    /// <summary>The node's name, leader and term in its last response. The term is 0 if unknown.</summary>
+    public (string? Name, string? Leader, long Term) Report { get; set; }
+
+    public TimeSpan HeardAt { get; set; } = TimeSpan.FromTicks(-1);
+
+    /// <summary>Until this time the node is not a first choice, because a request timed out there.</summary>
+    public TimeSpan AvoidedUntil { get; set; }
+
+    /// <summary>Null until a multiplexed request has shown whether the address accepts HTTP/2.</summary>
+    public bool? SpeaksHttp2 { get; set; }
+
+    public bool IsProbing { get; set; }
+
+    /// <summary>When the last probe was sent; negative before the first.</summary>
+    public TimeSpan ProbedAt { get; set; } = TimeSpan.FromTicks(-1);
+
+    /// <summary>How long the running probe has gone without any response from the node.</summary>
+    public TimeSpan ProbeWaited { get; set; }
+
+    /// <summary>How long the last successful probe took.</summary>
+    public TimeSpan ProbeTook { get; set; }
+
+    public int FailedProbes { get; set; }
+}

@@ -1,0 +1,101 @@
+namespace RaftStore.Client;
+
+/// <summary>Probes nodes with <c>GET /livez</c>, beside the callers' requests. The response shows that the node is alive, and names its term and leader. A
+/// probe without a response opens the node's circuit breaker, and a response closes it.</summary>
+/// <remarks><see cref="Run"/> is called by one thread at a time.</remarks>
+internal sealed class NodeProber(ClientContext context, EndpointSet endpoints, HttpTransport transport, AttemptMonitor monitor)
+{
+    /// <summary>A node counts as silent if its probe takes this much longer than twice its previous probe, while another node responds.</summary>
+    private static readonly TimeSpan SilenceTime = TimeSpan.FromMilliseconds(250);
+
+    private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(2);
+
+    /// <summary>The time between probes while requests are stalled.</summary>
+    private static readonly TimeSpan UrgentInterval = TimeSpan.FromMilliseconds(200);
+
+    /// <summary>For this long, which covers an election, a missing leader is looked for at every tick.</summary>
+    private static readonly TimeSpan ElectionTime = TimeSpan.FromSeconds(5);
+
+    /// <summary>The time between probes of a node that has failed or serves a stream.</summary>
+    private static readonly TimeSpan BackgroundInterval = TimeSpan.FromSeconds(1);
+
+    /// <summary>An advertised address may never be reachable from here, so its probes back off up to this time.</summary>
+    private static readonly TimeSpan MaxInterval = TimeSpan.FromSeconds(30);
+
+    private TimeSpan _stalledSince;
+    private bool _wasStalled;
+
+    /// <summary>Marks silent nodes, and starts the probes that are due.</summary>
+    /// <param name="isStalled">Whether a request is stalled, or something has just failed.</param>
+    /// <param name="streaming">The nodes that serve a stream. Their failure would otherwise go unnoticed.</param>
+    public ProbeNeed Run(TimeSpan now, bool isStalled, HashSet<NodeEndpoint> streaming)
+    {
+        NodeEndpoint[] nodes = endpoints.All;
+        foreach (NodeEndpoint node in nodes.Where(node => node is { IsProbing: true, IsReachable: true } && node.HeardAt <= node.ProbedAt))
+        {
+            // Count ticks instead of time, so that a pause of this process is not blamed on the node.
+            node.ProbeWaited += AttemptMonitor.Tick;
+            isStalled |= node.ProbeWaited >= AttemptMonitor.StallTime;
+            if (node.ProbeWaited >= SilenceTime + (2 * node.ProbeTook) && nodes.Any(other => other.IsReachable && other.HeardAt > node.ProbedAt))
+            {
+                endpoints.Failed(node, "does not respond");
+            }
+        }
+
+        (_stalledSince, _wasStalled) = (_wasStalled ? _stalledSince : now, isStalled);
+        ProbeNeed need = isStalled ? ProbeNeed.Urgent : ProbeNeed.None;
+        foreach (NodeEndpoint node in nodes)
+        {
+            if (IntervalOf(node, now, isStalled, streaming) is { } interval)
+            {
+                need = need == ProbeNeed.None ? ProbeNeed.Background : need;
+                if (!node.IsProbing && (node.ProbedAt < TimeSpan.Zero || now - node.ProbedAt >= interval))
+                {
+                    (node.ProbedAt, node.ProbeWaited, node.IsProbing) = (now, TimeSpan.Zero, true);
+                    _ = ProbeAsync(node);
+                }
+            }
+        }
+
+        return need;
+    }
+
+    /// <returns>Null if the node needs no probes.</returns>
+    private TimeSpan? IntervalOf(NodeEndpoint node, TimeSpan now, bool isStalled, HashSet<NodeEndpoint> streaming) => node switch
+    {
+        { IsVerified: false } when endpoints.HasHealthyNode => ClientContext.Min(BackgroundInterval * (1 << Math.Min(node.FailedProbes, 5)), MaxInterval),
+        _ when isStalled => endpoints.HasLeader || now - _stalledSince > ElectionTime ? UrgentInterval : TimeSpan.Zero,
+        { IsHealthy: false } or { HasResponded: false } => BackgroundInterval,
+        _ => streaming.Contains(node) || endpoints.State == RaftStoreConnectionState.NoLeader ? BackgroundInterval : null,
+    };
+
+    private async Task ProbeAsync(NodeEndpoint node)
+    {
+        ApiRequest request = new() { Method = HttpMethod.Get, Target = "/livez", OnlyEndpoint = node.Address, IsBackground = true, IsCleanup = true };
+        Call call = new(request, node.ProbedAt + ProbeTimeout, CancellationToken.None);
+        AttemptResult result = await transport.SendAsync(node, monitor.Begin(call, node: null, call.Deadline)).ConfigureAwait(false);
+
+        // An advertised address may lead anywhere, so it must prove that it belongs to this cluster.
+        bool isOurs = result.Response is { } response && (response.ClusterId is { } id ? id == (transport.ClusterId ?? id) : node.IsVerified);
+        if (isOurs && !result.Response!.IsFromFailedProxy)
+        {
+            node.ProbeTook = ClientContext.Min(context.Now - node.ProbedAt, 2 * SilenceTime);
+            endpoints.Observe(node, result.Response);
+        }
+        else if (node.HeardAt <= node.ProbedAt && !monitor.IsClosing)
+        {
+            node.FailedProbes++;
+            endpoints.Failed(node, result.Describe());
+        }
+
+        node.IsProbing = false;
+    }
+}
+
+/// <summary>How soon <see cref="NodeProber.Run"/> must be called again.</summary>
+internal enum ProbeNeed
+{
+    None,
+    Background,
+    Urgent,
+}

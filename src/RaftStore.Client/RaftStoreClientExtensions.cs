@@ -1,0 +1,173 @@
+using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
+
+namespace RaftStore.Client;
+
+/// <summary>Conveniences for <see cref="IRaftStoreClient"/>. They use only the interface, so they work with a fake too.</summary>
+public static class RaftStoreClientExtensions
+{
+    /// <summary>Reads one key; null if it does not exist.</summary>
+    public static Task<StoreEntry?> GetAsync(this IRaftStoreClient client, StoreBytes key, CancellationToken cancellationToken) =>
+        client.GetAsync(key, options: null, cancellationToken);
+
+    /// <summary>Reads one key's value as UTF-8 text; null if the key does not exist.</summary>
+    public static async Task<string?> GetStringAsync(this IRaftStoreClient client, StoreBytes key, CancellationToken cancellationToken = default) =>
+        (await client.GetAsync(key, options: null, cancellationToken).ConfigureAwait(false))?.Value.ToString();
+
+    /// <summary>Reads one key with a JSON value; null if it does not exist.</summary>
+    /// <exception cref="JsonException">The value is not JSON of that type.</exception>
+    public static Task<Entry<T>?> GetAsync<T>(
+        this IRaftStoreClient client, StoreBytes key, JsonTypeInfo<T> type, CancellationToken cancellationToken = default) =>
+        client.GetAsync(key, type, options: null, cancellationToken);
+
+    /// <summary>Reads one key with a JSON value; null if it does not exist.</summary>
+    /// <exception cref="JsonException">The value is not JSON of that type.</exception>
+    public static async Task<Entry<T>?> GetAsync<T>(
+        this IRaftStoreClient client, StoreBytes key, JsonTypeInfo<T> type, ReadOptions? options, CancellationToken cancellationToken = default) =>
+        (await client.GetAsync(key, options, cancellationToken).ConfigureAwait(false))?.As(type);
+
+    /// <summary>Writes one key, which becomes permanent.</summary>
+    public static Task<PutResult> PutAsync(this IRaftStoreClient client, StoreBytes key, StoreBytes value, CancellationToken cancellationToken) =>
+        client.PutAsync(key, value, options: null, cancellationToken);
+
+    /// <summary>Writes one key that is deleted after <paramref name="ttl"/>, at least a second.</summary>
+    public static Task<PutResult> PutAsync(
+        this IRaftStoreClient client, StoreBytes key, StoreBytes value, TimeSpan ttl, CancellationToken cancellationToken = default) =>
+        client.PutAsync(key, value, new PutOptions { Ttl = ttl }, cancellationToken);
+
+    /// <summary>Writes one key with a JSON value. The key becomes permanent.</summary>
+    public static Task<PutResult> PutAsync<T>(
+        this IRaftStoreClient client, StoreBytes key, T value, JsonTypeInfo<T> type, CancellationToken cancellationToken = default) =>
+        client.PutAsync(key, value, type, options: null, cancellationToken);
+
+    /// <summary>Writes one key with a JSON value.</summary>
+    public static Task<PutResult> PutAsync<T>(
+        this IRaftStoreClient client, StoreBytes key, T value, JsonTypeInfo<T> type, PutOptions? options, CancellationToken cancellationToken = default) =>
+        client.PutAsync(key, JsonSerializer.SerializeToUtf8Bytes(value, type), options, cancellationToken);
+
+    /// <summary>Deletes one key. Deleting a missing key succeeds, with 0 deleted.</summary>
+    public static Task<DeleteResult> DeleteAsync(this IRaftStoreClient client, StoreBytes key, CancellationToken cancellationToken) =>
+        client.DeleteAsync(key, options: null, cancellationToken);
+
+    /// <summary>Deletes every key of a range in one revision.</summary>
+    public static Task<DeleteResult> DeleteRangeAsync(this IRaftStoreClient client, KeyRange range, CancellationToken cancellationToken) =>
+        client.DeleteRangeAsync(range, options: null, cancellationToken);
+
+    /// <summary>Changes a JSON value atomically: reads the key, and writes the result of <paramref name="update"/> unless the key has changed meanwhile.
+    /// Retries after a conflict until it succeeds or is cancelled. The key keeps its lease or its remaining TTL.</summary>
+    /// <param name="client">The client.</param>
+    /// <param name="key">The key.</param>
+    /// <param name="type">The value's type.</param>
+    /// <param name="update">Gets the value, or <c>default</c> if the key does not exist. It may run several times, so it must have no side effects.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    /// <returns>The entry that was written.</returns>
+    public static Task<Entry<T>> UpdateAsync<T>(
+        this IRaftStoreClient client, StoreBytes key, JsonTypeInfo<T> type, Func<T?, T> update, CancellationToken cancellationToken = default) =>
+        client.UpdateAsync(key, type, update, fence: null, cancellationToken);
+
+    /// <summary>Changes a JSON value atomically, like the other overload, and only while the lock of <paramref name="fence"/> is held.</summary>
+    public static async Task<Entry<T>> UpdateAsync<T>(
+        this IRaftStoreClient client, StoreBytes key, JsonTypeInfo<T> type, Func<T?, T> update, Fence? fence, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(update);
+        T value = default!;
+        StoreEntry written = await KeyUpdater.UpdateAsync(client, key, Update, fence, cancellationToken).ConfigureAwait(false);
+        return written.With(value);
+
+        StoreBytes Update(StoreEntry? old) => JsonSerializer.SerializeToUtf8Bytes(value = update(old is null ? default : old.As(type).Value), type);
+    }
+
+    /// <summary>Changes a text or binary value atomically, like the JSON overload. <paramref name="update"/> gets null if the key does not exist.</summary>
+    public static Task<StoreEntry> UpdateAsync(
+        this IRaftStoreClient client, StoreBytes key, Func<StoreEntry?, StoreBytes> update, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(update);
+        return KeyUpdater.UpdateAsync(client, key, update, fence: null, cancellationToken);
+    }
+
+    /// <summary>Begins a transaction.</summary>
+    public static TxnBuilder Txn(this IRaftStoreClient client) => new(client);
+
+    /// <summary>Reads all keys with a prefix into memory, as of one revision.</summary>
+    public static Task<ListResult> ListAsync(this IRaftStoreClient client, StoreBytes prefix, CancellationToken cancellationToken = default) =>
+        client.ListAsync(KeyRange.Prefix(prefix), options: null, cancellationToken);
+
+    /// <summary>Reads a range into memory, as of one revision.</summary>
+    public static Task<ListResult> ListAsync(this IRaftStoreClient client, KeyRange range, CancellationToken cancellationToken = default) =>
+        client.ListAsync(range, options: null, cancellationToken);
+
+    /// <summary>Reads a range into memory, as of one revision. For a large range, use <see cref="IRaftStoreClient.ListPagesAsync"/>.</summary>
+    public static async Task<ListResult> ListAsync(
+        this IRaftStoreClient client, KeyRange range, ListOptions? options, CancellationToken cancellationToken = default)
+    {
+        (long revision, List<StoreEntry> entries) = (0, []);
+        await foreach (ListPage page in client.ListPagesAsync(range, options, cancellationToken).ConfigureAwait(false))
+        {
+            revision = page.Revision;
+            entries.AddRange(page.Entries);
+        }
+
+        return new ListResult(revision, entries);
+    }
+
+    /// <summary>Counts the keys of a range.</summary>
+    public static Task<long> CountAsync(this IRaftStoreClient client, KeyRange range, CancellationToken cancellationToken) =>
+        client.CountAsync(range, options: null, cancellationToken);
+
+    /// <summary>Watches a range; see <see cref="IRaftStoreClient.WatchAsync"/>.</summary>
+    public static IAsyncEnumerable<WatchUpdate> WatchAsync(this IRaftStoreClient client, KeyRange range, CancellationToken cancellationToken) =>
+        client.WatchAsync(range, options: null, cancellationToken);
+
+    /// <summary>Watches one key; see <see cref="IRaftStoreClient.WatchAsync"/>. For a prefix, pass <see cref="KeyRange.Prefix"/>.</summary>
+    public static IAsyncEnumerable<WatchUpdate> WatchAsync(this IRaftStoreClient client, StoreBytes key, CancellationToken cancellationToken = default) =>
+        client.WatchAsync(KeyRange.Only(key), options: null, cancellationToken);
+
+    /// <summary>Watches one key; see <see cref="IRaftStoreClient.WatchAsync"/>. For a prefix, pass <see cref="KeyRange.Prefix"/>.</summary>
+    public static IAsyncEnumerable<WatchUpdate> WatchAsync(
+        this IRaftStoreClient client, StoreBytes key, WatchOptions? options, CancellationToken cancellationToken = default) =>
+        client.WatchAsync(KeyRange.Only(key), options, cancellationToken);
+
+    /// <summary>Returns the keys with a prefix as they are now, and again after each revision that changes them. A view never shows half a transaction.
+    /// After the first view, outages do not end the sequence. If the history was compacted meanwhile, the next view skips to the present.</summary>
+    /// <exception cref="RaftStoreException">The first listing failed, or the client may no longer read the keys.</exception>
+    public static IAsyncEnumerable<StoreView> FollowAsync(this IRaftStoreClient client, StoreBytes prefix, CancellationToken cancellationToken = default) =>
+        client.FollowAsync(KeyRange.Prefix(prefix), cancellationToken);
+
+    /// <summary>Follows a range, as the other overload follows a prefix.</summary>
+    public static IAsyncEnumerable<StoreView> FollowAsync(this IRaftStoreClient client, KeyRange range, CancellationToken cancellationToken = default) =>
+        StoreView.FollowAsync(client, range, cancellationToken);
+
+    /// <summary>Waits for a lock without a time limit, also through outages, and holds it until the result is disposed of.</summary>
+    public static Task<ILockHandle> AcquireAsync(this ILockClient locks, string name, CancellationToken cancellationToken = default) =>
+        locks.AcquireAsync(name, options: null, cancellationToken);
+
+    /// <summary>Waits for a lock without a time limit, also through outages, and holds it until the result is disposed of.</summary>
+    public static async Task<ILockHandle> AcquireAsync(
+        this ILockClient locks, string name, LockOptions? options, CancellationToken cancellationToken = default) =>
+        (await locks.TryAcquireAsync(name, Timeout.InfiniteTimeSpan, options, cancellationToken).ConfigureAwait(false))!;
+
+    /// <summary>Acquires a lock if it is free; otherwise returns null at once.</summary>
+    public static Task<ILockHandle?> TryAcquireAsync(this ILockClient locks, string name, CancellationToken cancellationToken = default) =>
+        locks.TryAcquireAsync(name, TimeSpan.Zero, options: null, cancellationToken);
+
+    /// <summary>Acquires a lock if it is free; otherwise returns null at once.</summary>
+    public static Task<ILockHandle?> TryAcquireAsync(
+        this ILockClient locks, string name, LockOptions? options, CancellationToken cancellationToken = default) =>
+        locks.TryAcquireAsync(name, TimeSpan.Zero, options, cancellationToken);
+
+    /// <summary>Acquires a lock, or returns null after <paramref name="wait"/>.</summary>
+    public static Task<ILockHandle?> TryAcquireAsync(this ILockClient locks, string name, TimeSpan wait, CancellationToken cancellationToken) =>
+        locks.TryAcquireAsync(name, wait, options: null, cancellationToken);
+
+    /// <summary>Creates a lease that the caller must renew.</summary>
+    public static Task<LeaseStatus> GrantAsync(this ILeaseClient leases, TimeSpan ttl, CancellationToken cancellationToken) =>
+        leases.GrantAsync(ttl, id: null, cancellationToken);
+
+    /// <summary>Waits until this process is the leader; see <see cref="IElectionClient.CampaignAsync"/>.</summary>
+    public static Task<ILeadership> CampaignAsync(this IElectionClient elections, string name, StoreBytes value, CancellationToken cancellationToken) =>
+        elections.CampaignAsync(name, value, options: null, cancellationToken);
+
+    /// <summary>Whether the write that threw this exception may have changed the store. Exceptions that are no <see cref="IRaftStoreFailure"/>, such as
+    /// <see cref="ArgumentException"/>, are thrown before anything is sent.</summary>
+    public static bool MayHaveBeenApplied(this Exception exception) => exception is IRaftStoreFailure { Outcome: not WriteOutcome.NotApplied };
+}

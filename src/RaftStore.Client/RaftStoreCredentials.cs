@@ -1,0 +1,23 @@
+using System.Text;
+
+namespace RaftStore.Client;
+
+/// <summary>A token, or a user's name and password. <see cref="object.ToString"/> shows neither.</summary>
+public sealed class RaftStoreCredentials
+{
+    private RaftStoreCredentials(string authorization) => Authorization = authorization;
+
+    /// <summary>The value of the Authorization header.</summary>
+    internal string Authorization { get; }
+
+    /// <summary>A machine token, or the token of a login.</summary>
+    /// <exception cref="ArgumentException">The token is empty, or has characters other than visible ASCII.</exception>
+    public static RaftStoreCredentials FromToken(string token) => HeaderValues.IsVisibleAscii(token)
+        ? new($"Bearer {token}") : throw new ArgumentException("Token must consist of visible ASCII characters, without spaces or line breaks.");
+
+    /// <summary>A user's name and password. They are sent with every request, so they never expire.</summary>
+    /// <exception cref="ArgumentException">The name is empty or has a colon.</exception>
+    public static RaftStoreCredentials FromPassword(string user, string password) => !string.IsNullOrEmpty(user) && !user.Contains(':')
+        ? new($"Basic {Convert.ToBase64String(Encoding.UTF8.GetBytes($"{user}:{password}"))}")
+        : throw new ArgumentException("User must not be empty or contain a colon.");
+}

@@ -1,0 +1,66 @@
+namespace RaftStore.Client;
+
+/// <summary>The body of a streamed response. A read ends when the node is silent for <see cref="IdleTimeout"/>, or when the attempt is cancelled. The time
+/// between reads does not count, so the caller may be slow.</summary>
+internal sealed class ResponseStream(ClientContext context, Attempt attempt, HttpResponseMessage message, Stream body) : Stream
+{
+    public TimeSpan IdleTimeout { get; set; } = context.Options.Timeout;
+
+    /// <summary>Whether the client ended the stream.</summary>
+    public bool IsCancelled => attempt.IsCancellationRequested;
+
+    public override bool CanRead => true;
+
+    public override bool CanSeek => false;
+
+    public override bool CanWrite => false;
+
+    public override long Length => throw new NotSupportedException();
+
+    public override long Position
+    {
+        get => throw new NotSupportedException();
+        set => throw new NotSupportedException();
+    }
+
+    /// <summary>Reads. The attempt's token includes the caller's, so <paramref name="cancellationToken"/> is not used.</summary>
+    /// <exception cref="IOException">The stream is broken or cancelled.</exception>
+    public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
+    {
+        attempt.Limit = context.Now + IdleTimeout;
+        try
+        {
+            return await body.ReadAsync(buffer, attempt.Token).ConfigureAwait(false);
+        }
+        catch (Exception e) when (e is HttpRequestException or OperationCanceledException or ObjectDisposedException)
+        {
+            throw new IOException(e.Message, e);
+        }
+        finally
+        {
+            attempt.Limit = TimeSpan.MaxValue;
+        }
+    }
+
+    public override Task<int> ReadAsync(byte[] buffer, int offset, int count, CancellationToken cancellationToken) =>
+        ReadAsync(buffer.AsMemory(offset, count), cancellationToken).AsTask();
+
+    public override void Flush()
+    {
+    }
+
+    public override int Read(byte[] buffer, int offset, int count) => throw new NotSupportedException();
+
+    public override long Seek(long offset, SeekOrigin origin) => throw new NotSupportedException();
+
+    public override void SetLength(long value) => throw new NotSupportedException();
+
+    public override void Write(byte[] buffer, int offset, int count) => throw new NotSupportedException();
+
+    protected override void Dispose(bool disposing)
+    {
+        message.Dispose();
+        attempt.End();
+        base.Dispose(disposing);
+    }
+}

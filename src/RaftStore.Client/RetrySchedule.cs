@@ -1,0 +1,78 @@
+namespace RaftStore.Client;
+
+/// <summary>Chooses the node and the delay for each retry of one call. A round tries each usable node once, the leader first. A backoff follows.</summary>
+/// <remarks>Not thread-safe.</remarks>
+internal sealed class RetrySchedule(ClientContext context, EndpointSet endpoints, Call call)
+{
+    /// <summary>The maximum backoff, as a multiple of <see cref="RaftStoreClientOptions.RetryDelay"/>. A new leader is then found within 320 ms.</summary>
+    private const int MaxRetryDelayGrowth = 8;
+
+    private readonly Backoff _backoff = new(context.Options.RetryDelay, MaxRetryDelayGrowth);
+    private NodeEndpoint[] _nodes = [];
+    private RoundRobin? _round;
+    private int _unreachableRounds;
+
+    /// <summary>How many attempts have timed out.</summary>
+    public int Timeouts { get; set; }
+
+    /// <summary>Whether the call has already asked for new credentials.</summary>
+    public bool HasRefreshedCredentials { get; set; }
+
+    /// <summary>Whether the call has already replaced its session.</summary>
+    public bool HasReplacedSession { get; set; }
+
+    /// <summary>Decides what follows a failed attempt.</summary>
+    /// <returns>The next node of this round. If that is null, a new round begins after the delay.</returns>
+    /// <exception cref="RaftStoreException">The call gives up.</exception>
+    public (NodeEndpoint? Node, TimeSpan Delay) Next(FailedAttempts failures, bool isMoved)
+    {
+        TimeSpan left = call.Deadline - context.Now;
+        if (left <= TimeSpan.Zero || (call.MustNotRepeat && !IsTimeFor(failures.SlowestRefusal, left)))
+        {
+            throw failures.GiveUp(call);
+        }
+
+        if (!isMoved && call.Request.OnlyEndpoint is null && TakeNext() is { } node)
+        {
+            return (node, TimeSpan.Zero);
+        }
+
+        _unreachableRounds = failures.AllUnreachableThisRound ? _unreachableRounds + 1 : 0;
+        TimeSpan delay = isMoved ? TimeSpan.Zero : failures.RetryAfterThisRound ?? _backoff.Next();
+        if (_unreachableRounds >= context.Options.UnreachableRounds || delay >= left)
+        {
+            throw failures.GiveUp(call);
+        }
+
+        _round = null;
+        failures.BeginRound();
+        return (null, delay);
+    }
+
+    private NodeEndpoint? TakeNext()
+    {
+        if (_round is null)
+        {
+            // The round began with the node that has just failed.
+            _nodes = endpoints.All;
+            _round = new RoundRobin(_nodes.Length, Math.Max(0, Array.IndexOf(_nodes, call.Node)));
+            _round.Take(hinted: -1);
+        }
+
+        while (!_round.IsOver)
+        {
+            NodeEndpoint node = _nodes[_round.Take(endpoints.IndexOfLeader(_nodes))];
+            if (endpoints.IsUsable(node, call.Request))
+            {
+                return node;
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>Whether there is time to retry a refused write. A node without a leader waits for a while before it refuses a write. A retry that times out
+    /// during that wait would turn a definite "not applied" into "unknown".</summary>
+    private bool IsTimeFor(TimeSpan? slowestRefusal, TimeSpan left) =>
+        slowestRefusal is not { } slowest || left > (slowest * 1.25) + (context.Options.Timeout / 8);
+}

@@ -1,0 +1,71 @@
+namespace RaftStore.Client;
+
+/// <summary>Opens the client's session at its first write, and a new one whenever the server refuses the old one. That happens after 10 minutes without a
+/// write, and when the credentials change to another account.</summary>
+/// <remarks>Thread-safe.</remarks>
+internal sealed class SessionSource(ClientContext context, RequestRunner runner)
+{
+    /// <summary>How long to do without a session after the server has refused one.</summary>
+    private static readonly TimeSpan RefusalTime = TimeSpan.FromSeconds(5);
+
+    /// <summary>How long disposal waits for the session to end. A session that is left behind only costs a little memory, until it expires.</summary>
+    private static readonly TimeSpan CloseTimeout = TimeSpan.FromMilliseconds(500);
+
+    private readonly object _gate = new();
+    private Task<WriteSession?>? _opening;
+    private volatile WriteSession? _current;
+    private TimeSpan _refusedUntil;
+
+    /// <summary>The open session; null if there is none.</summary>
+    public WriteSession? Current => _current;
+
+    /// <summary>Returns the session. All callers share one request.</summary>
+    /// <param name="isShared">True if an earlier caller began the request, which may therefore time out before this caller's deadline.</param>
+    /// <returns>Null if the store is full, or the account has too many leases.</returns>
+    public Task<WriteSession?> OpenAsync(out bool isShared)
+    {
+        lock (_gate)
+        {
+            isShared = _opening is { IsCompleted: false } || _current is not null || context.Now < _refusedUntil;
+            return _opening = isShared ? _opening! : Task.Run(RequestAsync);
+        }
+    }
+
+    /// <summary>Stops using a session that the server has refused.</summary>
+    public void Forget(WriteSession session)
+    {
+        lock (_gate)
+        {
+            _current = _current == session ? null : _current;
+        }
+    }
+
+    public async Task CloseAsync()
+    {
+        if (_current is { } session && runner.Endpoints.State == RaftStoreConnectionState.Connected)
+        {
+            using CancellationTokenSource limit = new(CloseTimeout);
+            Task revoking = runner.RunAsync(LeaseClient.Release(session.Id) with { IsBackground = true }, limit.Token).AsTask();
+            await revoking.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private async Task<WriteSession?> RequestAsync()
+    {
+        // A second session does no harm, so the request is repeated like a read.
+        ApiRequest request = new() { Operation = "session", Method = HttpMethod.Post, Target = "/v1/sessions", PrefersLeader = true };
+        ApiResponse response = await runner.RunAsync(request, CancellationToken.None).ConfigureAwait(false);
+        if (response.Code != RaftStoreErrorCode.QuotaReached)
+        {
+            return _current = new WriteSession(response.Read(ApiJson.Default.LeaseInfo).Id);
+        }
+
+        ClientLog.NoSession(context.Log, response.Problem.Detail);
+        lock (_gate)
+        {
+            _refusedUntil = context.Now + RefusalTime;
+        }
+
+        return null;
+    }
+}

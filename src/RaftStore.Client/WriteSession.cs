@@ -1,0 +1,55 @@
+namespace RaftStore.Client;
+
+/// <summary>A server session: numbers the writes, and tracks which results the server may forget (thesis §6.3).</summary>
+/// <remarks>Thread-safe. A write counts as ended however its call ends, so an acknowledgement waits for one call's timeout at most. The server refuses a late
+/// copy of an acknowledged write.</remarks>
+internal sealed class WriteSession(long id)
+{
+    /// <summary>The server frees at most this many results per acknowledgement, and keeps the others for 10 minutes. So a backlog is sent in steps.</summary>
+    private const int MaxAckStep = 1000;
+
+    /// <summary>Under load, one acknowledgement covers this many writes, because each changes the replicated state.</summary>
+    private const int WritesPerAck = 16;
+
+    private readonly HashSet<long> _endedEarly = [];
+    private long _last;
+    private long _endedUpTo;
+    private long _sentAck;
+    private long _confirmedAck;
+    private long _lastInDoubt;
+
+    public long Id => id;
+
+    public SessionWrite Begin()
+    {
+        lock (_endedEarly)
+        {
+            long ack = Math.Min(_endedUpTo, _confirmedAck + MaxAckStep);
+            bool isDue = _endedUpTo == _last || _endedUpTo - _sentAck >= WritesPerAck || _lastInDoubt > _confirmedAck;
+            _sentAck = isDue ? ack : _sentAck;
+            return new SessionWrite(this, ++_last, isDue ? ack : 0);
+        }
+    }
+
+    /// <param name="isConfirmed">Whether the state machine has seen the write, with its acknowledgement.</param>
+    public void End(SessionWrite write, bool isConfirmed)
+    {
+        lock (_endedEarly)
+        {
+            _confirmedAck = isConfirmed ? Math.Max(_confirmedAck, write.Ack) : _confirmedAck;
+            _lastInDoubt = isConfirmed ? _lastInDoubt : Math.Max(_lastInDoubt, write.Sequence);
+            _endedEarly.Add(write.Sequence);
+            while (_endedEarly.Remove(_endedUpTo + 1))
+            {
+                _endedUpTo++;
+            }
+        }
+    }
+}
+
+/// <summary>One write of a session.</summary>
+/// <param name="Ack">The write acknowledges all results up to this sequence number; 0 for none.</param>
+internal readonly record struct SessionWrite(WriteSession Session, long Sequence, long Ack)
+{
+    public string Key => string.Create(CultureInfo.InvariantCulture, $"{Session.Id}.{Sequence}");
+}

@@ -1,0 +1,80 @@
+using RaftStore.Kv;
+using RaftStore.Node;
+
+namespace RaftStore.Services.Locks;
+
+/// <summary>Wakes a request as soon as this node has applied the entry that gives its claim the lock. Such an entry always creates a revision, so one loop
+/// follows the revisions for all requests. The loop runs only while requests wait. Thread-safe.</summary>
+internal sealed class LockWaiters(NodeHost host)
+{
+    /// <summary>How often the loop checks whether any request still waits, in milliseconds.</summary>
+    private const int CheckMs = 1000;
+
+    /// <summary>The pause if the node has no state to read, in milliseconds.</summary>
+    private const int RetryMs = 100;
+
+    private readonly Lock _gate = new();
+    private readonly HashSet<Waiter> _waiting = [];
+    private bool _isFollowing;
+
+    /// <summary>Waits until a lease's claim holds its lock.</summary>
+    /// <returns>The fencing token; 0 if the wait has timed out or was cancelled.</returns>
+    public async Task<long> WaitAsync(string name, long lease, TimeSpan wait, CancellationToken cancellationToken)
+    {
+        Waiter waiter = new(name, lease);
+        lock (_gate)
+        {
+            if (waiter.TryWake(host.StartedReplica.View?.Table<LocksView>()))
+            {
+                return waiter.Token;
+            }
+
+            _waiting.Add(waiter);
+            _ = _isFollowing ? null : Task.Run(FollowAsync, CancellationToken.None);
+            _isFollowing = true;
+        }
+
+        await waiter.Task.WaitAsync(wait, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        lock (_gate)
+        {
+            _waiting.Remove(waiter);
+            return waiter.Token;
+        }
+    }
+
+    private async Task FollowAsync()
+    {
+        for (LocksView? seen = null; Wake(ref seen) is { } revision;)
+        {
+            if (await host.StartedReplica.WaitForRevisionAsync(revision + 1, host.Clock.NowMs + CheckMs) is not (RefusalReason.None or RefusalReason.TimedOut))
+            {
+                await Task.Delay(RetryMs);
+            }
+        }
+    }
+
+    /// <returns>The revision that was checked; null if no request waits any more.</returns>
+    private long? Wake(ref LocksView? seen)
+    {
+        lock (_gate)
+        {
+            KvView? view = host.StartedReplica.View;
+            LocksView? locks = view?.Table<LocksView>();
+            if (locks != seen)
+            {
+                seen = locks;
+                _waiting.RemoveWhere(waiter => waiter.TryWake(locks));
+            }
+
+            _isFollowing = _waiting.Count > 0;
+            return _isFollowing ? view?.Revision ?? 0 : null;
+        }
+    }
+
+    private sealed class Waiter(string name, long lease) : TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously)
+    {
+        public long Token { get; private set; }
+
+        public bool TryWake(LocksView? locks) => (Token = locks?.Find(name, lease)?.Token ?? 0) > 0 && TrySetResult();
+    }
+}
