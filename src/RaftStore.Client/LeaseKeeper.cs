@@ -134,7 +134,7 @@ internal sealed class LeaseKeeper(ClientContext context, RequestRunner runner)
                 {
                     if (lease.Remaining is { Ticks: > 0 } remaining)
                     {
-                        sleep = ClientContext.Min(sleep, remaining + TimeSpan.FromMilliseconds(1));
+                        sleep = remaining < sleep ? remaining + TimeSpan.FromMilliseconds(1) : sleep;
                     }
                     else
                     {
