@@ -140,12 +140,13 @@ public sealed class RaftStoreTestCluster : IAsyncDisposable
     public async ValueTask DisposeAsync()
     {
         await _disposed.CancelAsync().ConfigureAwait(false);
+        RaftStoreClient[] clients;
         lock (_gate)
         {
-            _clients.ForEach(client => client.Dispose());
-            _clients.Clear();
+            clients = [.. _clients];
         }
 
+        await Task.WhenAll(clients.Select(client => client.DisposeAsync().AsTask())).ConfigureAwait(false);
         await InTurnAsync(() => Task.WhenAll(Nodes.Select(node => node.EndAsync(isGraceful: false)))).ConfigureAwait(false);
         _ports.ForEach(port => port.Dispose());
     }

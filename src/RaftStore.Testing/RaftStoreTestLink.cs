@@ -17,7 +17,12 @@ public sealed class RaftStoreTestLink
     public void Attach(RaftStoreClientOptions options)
     {
         ArgumentNullException.ThrowIfNull(options);
-        throw new NotSupportedException($"The client has no handler hook yet. {_clusterDisposed}");
+        Func<SocketsHttpHandler, HttpMessageHandler>? earlier = options.ConfigureHandler;
+        options.ConfigureHandler = handler =>
+        {
+            handler.ConnectCallback = (context, cancellationToken) => new(Relay.ConnectAsync(context.DnsEndPoint, _valve, _clusterDisposed, cancellationToken));
+            return earlier?.Invoke(handler) ?? handler;
+        };
     }
 
     /// <summary>Stops all traffic, like a network that drops packets: open connections stay silent, and new ones time out.</summary>

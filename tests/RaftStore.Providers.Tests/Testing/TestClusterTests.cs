@@ -75,6 +75,24 @@ public sealed class TestClusterTests : IDisposable
     }
 
     [Fact]
+    public async Task Link_Cut_CostsItsClientTheLockAndSparesOthers()
+    {
+        await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync(1);
+        RaftStoreTestLink link = cluster.CreateLink();
+        RaftStoreClient linked = cluster.CreateClient(link.Attach);
+        await using ILockHandle held = await linked.Locks.AcquireAsync("job", new LockOptions { Ttl = TimeSpan.FromSeconds(2) });
+
+        link.Cut();
+        RaftStoreClient other = cluster.CreateClient();
+        await using ILockHandle next = await other.Locks.AcquireAsync("job").WaitAsync(Eventually.Deadline);
+        await other.PutAsync("key", "during");
+
+        Assert.True(held.Lost.IsCancellationRequested);
+        link.Restore();
+        Assert.Equal("during", await linked.GetStringAsync("key"));
+    }
+
+    [Fact]
     public async Task Stop_OfANodeWithAFlag_KeepsTheFlagAndTheData()
     {
         await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync(new() { NodeCount = 1, Flags = { ["max-value-size"] = "8" } });
@@ -100,7 +118,9 @@ public sealed class TestClusterTests : IDisposable
     [InlineData(3, "no-such-flag", "no-such-flag")]
     public async Task Start_InvalidOption_NamesIt(int nodeCount, string flag, string named)
     {
-        Exception error = await Assert.ThrowsAnyAsync<Exception>(() => RaftStoreTestCluster.StartAsync(new() { NodeCount = nodeCount, Flags = { [flag] = "1" } }));
+        RaftStoreTestClusterOptions options = new() { NodeCount = nodeCount, Flags = { [flag] = "1" } };
+
+        Exception error = await Assert.ThrowsAnyAsync<Exception>(() => RaftStoreTestCluster.StartAsync(options));
 
         Assert.Contains(named, error.Message, StringComparison.Ordinal);
     }
