@@ -6,6 +6,8 @@
 #   scripts/bench.sh [--quick] [OPTION VALUE]…
 #
 #   --quick          small defaults, to try the script in under a minute
+#   --dotnet-clients instead compares RaftStore.Client with dotnet-etcd on etcd,
+#                    in about a minute. Takes only --rounds and --seconds
 #   --out DIR        where the results go (bench/results)
 #   --keys N         keys in the filled store (1000000)
 #   --clients LIST   clients of the closed loop (1,64,256)
@@ -26,10 +28,12 @@ out=$REPO/bench/results keys=1000000 clients=1,64,256 rates=500,1000,2000,4000,8
 # A trial must not overwrite the published results.
 [[ " $* " != *" --quick "* ]] || out=$BUILD_DIR/bench-quick keys=5000 clients=1,64 rates=500,2000 watchers=1,10 rounds=1 seconds=0.2
 
+mode=stores
 readonly NUMBER='[1-9][0-9]{0,8}'
 while (($# > 0)); do
   case $1 in
     --quick) shift && continue ;;
+    --dotnet-clients) mode=dotnet-clients && shift && continue ;;
     --out) pattern='.+' wanted="a directory" ;;
     --keys) pattern='[1-9][0-9]{3,8}' wanted="a number from 1000" ;;
     --rounds) pattern=$NUMBER wanted="a number from 1" ;;
@@ -59,6 +63,7 @@ elif ! [[ $("$etcd" --version 2>/dev/null) =~ etcd\ Version:\ (([0-9]+)\.([0-9]+
 elif ((BASH_REMATCH[2] * 100 + BASH_REMATCH[3] < 305)); then
   die "$USAGE" "$etcd is etcd ${BASH_REMATCH[1]}, which is too old for a fair comparison."$'\n'"$install"$'\n'"ETCD=none measures RaftStore alone."
 fi
+[[ $mode == stores || -n $etcd ]] || die "$USAGE" "--dotnet-clients needs etcd."
 
 require_dotnet
 if [[ -z $server ]]; then
@@ -72,4 +77,4 @@ with_build_lock quietly dotnet_build "$project" -c Release || die "$WRAPPER_FAIL
 # The data does not go to the temporary directory: that is often in memory, where a sync costs nothing.
 exec dotnet "$project/bin/Release/net10.0/RaftStore.VersusEtcd.dll" \
   "{\"keys\":$keys,\"clients\":[$clients],\"rates\":[$rates],\"watchers\":[$watchers],\"rounds\":$rounds,\"seconds\":$seconds}" \
-  "$out" "${DATA_DIR:-$BUILD_DIR}" "$base_port" "$server" "$etcd"
+  "$out" "${DATA_DIR:-$BUILD_DIR}" "$base_port" "$server" "$etcd" "$mode"

@@ -31,6 +31,9 @@ internal sealed class Cluster(Store store, string directory) : IDisposable
 
     public string Name => store.Name;
 
+    /// <summary>The client addresses, separated by commas.</summary>
+    public string Urls => string.Join(',', Enumerable.Range(0, Store.NodeCount).Select(store.ClientUrl));
+
     /// <summary>The CPU time of all nodes together.</summary>
     public TimeSpan CpuTime => TimeSpan.FromTicks(Nodes.Sum(node => node.TotalProcessorTime.Ticks));
 

@@ -4,7 +4,7 @@ using System.Text.Json;
 using Grpc.Core;
 using RaftStore.VersusEtcd;
 
-if (args is not [string json, string output, string dataRoot, string port, string server, string etcd])
+if (args is not [string json, string output, string dataRoot, string port, string server, string etcd, .. var mode])
 {
     Console.Error.WriteLine("Run scripts/bench.sh, which starts this program.");
     return 2;
@@ -31,9 +31,17 @@ List<Sample> samples = [];
 bool isComplete = false;
 try
 {
-    Directory.CreateDirectory(output);
     Directory.CreateDirectory(dataRoot);
-    await new Comparison(settings, clusters, samples).RunAsync();
+    if (mode is ["dotnet-clients"])
+    {
+        await new ClientComparison(settings.Rounds, TimeSpan.FromSeconds(settings.Seconds)).RunAsync(raftStore: clusters[0], etcd: clusters[1]);
+    }
+    else
+    {
+        Directory.CreateDirectory(output);
+        await new Comparison(settings, clusters, samples).RunAsync();
+    }
+
     isComplete = true;
 }
 catch (Exception) when (signalled is not null)

@@ -39,9 +39,6 @@ internal sealed record ApiRequest
     /// <summary>How long the node may wait before it begins to respond, in addition to the client's timeout.</summary>
     public TimeSpan Wait { get; init; }
 
-    /// <summary>A shorter limit for the call than <see cref="RaftStoreClientOptions.Timeout"/>.</summary>
-    public TimeSpan Timeout { get; init; } = TimeSpan.MaxValue;
-
     /// <summary>A shorter limit for the first attempt than <see cref="RaftStoreClientOptions.AttemptTimeout"/>.</summary>
     public TimeSpan AttemptTimeout { get; init; } = TimeSpan.MaxValue;
 

@@ -58,7 +58,9 @@ internal sealed class FailedAttempts
         string detail = call.Outcome == WriteOutcome.Unknown
             ? $"{NameOf(_lastEndpoint!)} {_last.Response?.Problem.Detail ?? _last.Describe()}"
             : string.Join("; ", _noResponse.GroupBy(one => one.Value, one => NameOf(one.Key)).Select(group => $"{string.Join(", ", group)} {group.Key}"));
-        RaftStoreErrorCode code = _last.Response?.Code ?? (_last.TimedOut ? RaftStoreErrorCode.Timeout : RaftStoreErrorCode.Unreachable);
+        RaftStoreErrorCode code = _last.Response?.Code
+            ?? (_last.Error is InvalidDataException ? RaftStoreErrorCode.ValueTooLarge
+                : _last.TimedOut ? RaftStoreErrorCode.Timeout : RaftStoreErrorCode.Unreachable);
         return new RaftStoreException(code, call.Outcome, detail, _last.Error) { Detail = detail, Endpoint = _lastEndpoint, Attempts = call.Attempts };
     }
 

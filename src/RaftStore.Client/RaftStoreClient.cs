@@ -7,6 +7,7 @@ public sealed class RaftStoreClient : IRaftStoreClient
 {
     private readonly ClientContext _context;
     private readonly RequestRunner _runner;
+    private readonly GetBatcher _gets;
     private readonly LeaseKeeper _keeper;
     private readonly Lazy<Task> _closing;
 
@@ -28,6 +29,7 @@ public sealed class RaftStoreClient : IRaftStoreClient
         _runner = new RequestRunner(_context);
         _runner.Endpoints.StateChanged += change => StateChanged?.GetInvocationList().Cast<EventHandler<RaftStoreStateChangedEventArgs>>().ToList()
             .ForEach(handler => _context.RunCallback(nameof(StateChanged), () => handler(this, change)));
+        _gets = new GetBatcher(_context, _runner, (key, timeout, caller) => SendGetAsync(key, options: null, timeout, caller));
         _keeper = new LeaseKeeper(_context, _runner);
         _closing = new Lazy<Task>(CloseAsync);
         Leases = new LeaseClient(_runner, _keeper);
@@ -74,8 +76,9 @@ public sealed class RaftStoreClient : IRaftStoreClient
     public void Dispose() => _closing.Value.GetAwaiter().GetResult();
 
     /// <inheritdoc/>
-    public async Task<StoreEntry?> GetAsync(StoreBytes key, ReadOptions? options = null, CancellationToken cancellationToken = default) =>
-        ToEntry(key, await _runner.RunAsync(Get(key, options), cancellationToken).ConfigureAwait(false));
+    public Task<StoreEntry?> GetAsync(StoreBytes key, ReadOptions? options = null, CancellationToken cancellationToken = default) =>
+        options is null && !RaftStoreTelemetry.IsTraced
+            ? _gets.GetAsync(key, cancellationToken) : SendGetAsync(key, options, TimeSpan.MaxValue, cancellationToken);
 
     /// <summary>Reads one key, like <see cref="GetAsync"/>, and also returns the store's revision and the staleness of the response.</summary>
     public async Task<GetResult> ReadAsync(StoreBytes key, ReadOptions? options = null, CancellationToken cancellationToken = default)
@@ -242,6 +245,9 @@ public sealed class RaftStoreClient : IRaftStoreClient
 
     private ApiRequest Transact(StoreBytes json, string? idempotencyKey, Fence? fence) =>
         Write("txn", HttpMethod.Post, "/v1/txn", json, WriteCondition.None, idempotencyKey, fence) with { ContentType = ApiRequest.Json };
+
+    private async Task<StoreEntry?> SendGetAsync(StoreBytes key, ReadOptions? options, TimeSpan timeout, CancellationToken cancellationToken) =>
+        ToEntry(key, await _runner.RunAsync(Get(key, options), timeout, cancellationToken).ConfigureAwait(false));
 
     private async Task<DeleteResult> SendDeleteAsync(string target, DeleteOptions? options, CancellationToken cancellationToken)
     {

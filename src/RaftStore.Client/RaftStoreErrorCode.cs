@@ -63,7 +63,7 @@ public enum RaftStoreErrorCode
     /// <summary>The store has not reached the revision.</summary>
     FutureRevision,
 
-    /// <summary>The key, the value or the transaction is too large.</summary>
+    /// <summary>The key, the value, the transaction or the response is too large.</summary>
     ValueTooLarge,
 
     /// <summary>The range has too many keys for one revision.</summary>

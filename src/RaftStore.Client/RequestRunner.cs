@@ -91,11 +91,14 @@ internal sealed class RequestRunner : IAsyncDisposable
     /// <exception cref="RaftStoreException">There was no final response in time, or the outcome of a write is unknown.</exception>
     /// <exception cref="RaftStoreCanceledException"><paramref name="caller"/> was cancelled.</exception>
     /// <exception cref="RaftStoreDisposedException">The client was disposed of.</exception>
+    public ValueTask<ApiResponse> RunAsync(ApiRequest request, CancellationToken caller) => RunAsync(request, TimeSpan.MaxValue, caller);
+
+    /// <summary>Does the same, with a shorter limit than <see cref="RaftStoreClientOptions.Timeout"/>.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    public async ValueTask<ApiResponse> RunAsync(ApiRequest request, CancellationToken caller)
+    public async ValueTask<ApiResponse> RunAsync(ApiRequest request, TimeSpan timeout, CancellationToken caller)
     {
         TimeSpan startedAt = _context.Now;
-        Call call = new(request, startedAt + ClientContext.Min(_context.Options.Timeout, request.Timeout) + request.Wait, caller);
+        Call call = new(request, startedAt + ClientContext.Min(_context.Options.Timeout, timeout) + request.Wait, caller);
         using Activity? activity = RaftStoreTelemetry.Start(request);
         (ApiResponse? response, string? error) = (null, null);
         try
@@ -328,6 +331,9 @@ internal sealed class RequestRunner : IAsyncDisposable
                 write.Session.End(write, isConfirmed: false);
                 (call.SessionWrite, call.IdempotencyKey, retries.HasReplacedSession) = (null, null, true);
                 return null;
+            case null when result.Error is InvalidDataException:
+                // Every node would send a response of that size.
+                throw failures.GiveUp(call);
             case null when result.TimedOut && !attempt.IsMoved:
                 retries.Timeouts++;
                 Endpoints.TimedOut(call.Node);

@@ -97,7 +97,7 @@ internal sealed class Watcher(ClientContext context, RequestRunner runner, KeyRa
             TimeSpan left = ClientContext.Max((options.MaxOutage ?? TimeSpan.MaxValue) - (context.Now - since), AttemptMonitor.StallTime);
             try
             {
-                ApiResponse head = await runner.RunAsync(request with { Timeout = left }, caller).ConfigureAwait(false);
+                ApiResponse head = await runner.RunAsync(request, left, caller).ConfigureAwait(false);
                 return head.Stream is null ? throw head.ToException() : head;
             }
             catch (RaftStoreException e) when (hasBegun && e.IsTransient && !(context.Now - since >= options.MaxOutage))

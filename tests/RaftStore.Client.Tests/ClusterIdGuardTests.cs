@@ -16,7 +16,7 @@ public sealed class ClusterIdGuardTests
 
         RaftStoreException failure = await Clients.FailsAsync(() => client.PutAsync("k", "v"));
 
-        Assert.Equal((Outcome.NotApplied, RaftStoreException.WrongCluster), (failure.Outcome, failure.Type));
+        Assert.Equal((WriteOutcome.NotApplied, RaftStoreErrorCode.WrongCluster), (failure.Outcome, failure.Code));
         Assert.Contains($"{one.Endpoint.Authority} belongs to cluster aa", failure.Message, StringComparison.Ordinal);
         Assert.Contains($"{other.Endpoint.Authority} belongs to cluster bb", failure.Message, StringComparison.Ordinal);
         Assert.Equal((0, 0), (Puts(one), Puts(other)));
@@ -31,7 +31,7 @@ public sealed class ClusterIdGuardTests
 
         RaftStoreException failure = await Clients.FailsAsync(() => client.PutAsync("k", "v"));
 
-        Assert.Equal((Outcome.NotApplied, RaftStoreException.WrongCluster), (failure.Outcome, failure.Type));
+        Assert.Equal((WriteOutcome.NotApplied, RaftStoreErrorCode.WrongCluster), (failure.Outcome, failure.Code));
         Assert.Contains($"{other.Endpoint.Authority} belongs to cluster bb, which has no member at {silent.Authority}", failure.Message,
             StringComparison.Ordinal);
         Assert.Equal(0, Puts(other));
@@ -70,7 +70,7 @@ public sealed class ClusterIdGuardTests
         using ScriptedServer survivor = node = new ScriptedServer(request => Answer(request, "aa", "", "", node!.Endpoint.ToString()));
         using RaftStoreClient client = New(ScriptedServer.RefusingEndpoint(), ScriptedServer.RefusingEndpoint(), survivor.Endpoint);
 
-        Assert.NotNull((await client.GetAsync("there", ReadConsistency.Stale)).Item);
+        Assert.NotNull((await client.ReadAsync("there", new ReadOptions { Consistency = ReadConsistency.Stale })).Entry);
     }
 
     // Defect: kvctl wrote to the other cluster, because one of its nodes was down too and had not told its address.
@@ -85,7 +85,7 @@ public sealed class ClusterIdGuardTests
                 {"clusterId":"bb","leader":"{{leader}}","members":[{"id":"1","name":"n1","client":"{{node!.Endpoint}}"},{"id":"2","name":"n2","client":""}]}
                 """, "RaftStore-Cluster: bb")
             : Answer(request, "bb"));
-        using var client = new RaftStoreClient(new RaftStoreClientOptions
+        using var client = Clients.Plain(new RaftStoreClientOptions
         {
             Endpoints = [ScriptedServer.RefusingEndpoint(), other.Endpoint],
             Timeout = TimeSpan.FromSeconds(1),
@@ -94,8 +94,8 @@ public sealed class ClusterIdGuardTests
 
         RaftStoreException failure = await Clients.FailsAsync(() => client.PutAsync("k", "v"));
 
-        Assert.Equal((Outcome.NotApplied, 0), (failure.Outcome, Puts(other)));
-        Assert.Contains("--cluster-id says which one you mean", failure.Message, StringComparison.Ordinal);
+        Assert.Equal((WriteOutcome.NotApplied, 0), (failure.Outcome, Puts(other)));
+        Assert.Contains("ClusterId says which one you mean", failure.Message, StringComparison.Ordinal);
     }
 
     // Defect: scripts/kvctl names five endpoints for a cluster of three. After its leader had died young, the others were mistaken for another cluster.
@@ -128,7 +128,7 @@ public sealed class ClusterIdGuardTests
             : Answer(request, "aa"));
         using RaftStoreClient client = New(restarted.Endpoint, ScriptedServer.RefusingEndpoint(), slow.Endpoint);
 
-        Assert.NotNull((await client.GetAsync("there")).Item);
+        Assert.NotNull((await client.ReadAsync("there")).Entry);
     }
 
     [Fact]
@@ -144,7 +144,7 @@ public sealed class ClusterIdGuardTests
     public async Task Put_DefaultEndpoints_GoesToTheOneThatResponds()
     {
         using ScriptedServer server = Node("aa");
-        using var client = new RaftStoreClient(new RaftStoreClientOptions
+        using var client = Clients.Plain(new RaftStoreClientOptions
         {
             Endpoints = [ScriptedServer.RefusingEndpoint(), ScriptedServer.RefusingEndpoint(), server.Endpoint],
             EndpointsAreGuesses = true,
@@ -164,8 +164,8 @@ public sealed class ClusterIdGuardTests
         cluster = "bb";
         RaftStoreException failure = await Clients.FailsAsync(() => client.PutAsync("k", "v"));
 
-        Assert.Equal((Outcome.NotApplied, 421, RaftStoreException.WrongCluster), (failure.Outcome, failure.Status, failure.Type));
-        Assert.Equal(421, (await Clients.FailsAsync(() => client.GetAsync("k"))).Status);
+        Assert.Equal((WriteOutcome.NotApplied, 421, RaftStoreErrorCode.WrongCluster), (failure.Outcome, failure.Status, failure.Code));
+        Assert.Equal(421, (await Clients.FailsAsync(() => client.ReadAsync("k"))).Status);
         Assert.All(server.Requests.Skip(1), request => Assert.Equal("aa", request.Headers["RaftStore-Cluster"]));
     }
 
@@ -174,7 +174,7 @@ public sealed class ClusterIdGuardTests
     {
         using ScriptedServer other = Node("bb");
         using ScriptedServer meant = Node("aa");
-        using var client = new RaftStoreClient(new RaftStoreClientOptions { Endpoints = [other.Endpoint, meant.Endpoint], ClusterId = "aa" });
+        using var client = Clients.Plain(new RaftStoreClientOptions { Endpoints = [other.Endpoint, meant.Endpoint], ClusterId = "aa" });
 
         Assert.True((await client.PutAsync("k", "v")).Applied);
 
@@ -189,7 +189,7 @@ public sealed class ClusterIdGuardTests
         using ScriptedServer other = Node("bb");
         using RaftStoreClient client = New(other.Endpoint, one.Endpoint);
 
-        Assert.Equal(RaftStoreException.WrongCluster, (await Clients.FailsAsync(() => client.GetAsync("k"))).Type);
+        Assert.Equal(RaftStoreErrorCode.WrongCluster, (await Clients.FailsAsync(() => client.ReadAsync("k"))).Code);
     }
 
     // Defect: with the first endpoint down, listings, settings and members came from the other cluster.
@@ -208,16 +208,16 @@ public sealed class ClusterIdGuardTests
 
         RaftStoreException failure = await Clients.FailsAsync(() => what switch
         {
-            "get" => client.GetAsync("there"),
-            "stale get" => client.GetAsync("there", ReadConsistency.Stale),
+            "get" => client.ReadAsync("there"),
+            "stale get" => client.ReadAsync("there", new ReadOptions { Consistency = ReadConsistency.Stale }),
             "list" => client.ListPageAsync(KeyRange.All),
             "count" => client.CountAsync(KeyRange.All),
-            "settings" => client.SettingsAsync(),
-            "members" => client.ClusterAsync(),
-            _ => client.SnapshotAsync(Stream.Null),
+            "settings" => client.Maintenance.SettingsAsync(),
+            "members" => client.Maintenance.ClusterAsync(),
+            _ => client.Maintenance.SnapshotAsync(Stream.Null),
         });
 
-        Assert.Equal((Outcome.NotApplied, RaftStoreException.WrongCluster), (failure.Outcome, failure.Type));
+        Assert.Equal((WriteOutcome.NotApplied, RaftStoreErrorCode.WrongCluster), (failure.Outcome, failure.Code));
     }
 
     [Fact]
@@ -227,14 +227,14 @@ public sealed class ClusterIdGuardTests
         using ScriptedServer other = Node("bb");
         using RaftStoreClient client = New(one.Endpoint, other.Endpoint);
 
-        Assert.NotNull(await client.StatusAsync(other.Endpoint));
+        Assert.NotNull(await client.Maintenance.StatusAsync(other.Endpoint));
     }
 
-    private static RaftStoreClient New(params Uri[] endpoints) => new(new RaftStoreClientOptions
+    private static RaftStoreClient New(params Uri[] endpoints) => Clients.Plain(new RaftStoreClientOptions
     {
         Endpoints = endpoints,
         Timeout = TimeSpan.FromSeconds(30),
-        HedgingDelay = TimeSpan.FromSeconds(30),
+        AttemptTimeout = TimeSpan.FromSeconds(30),
         ConnectTimeout = TimeSpan.FromSeconds(30),
         RetryDelay = TimeSpan.FromMilliseconds(1),
     });

@@ -30,7 +30,7 @@ public sealed class IdempotentWriteTests
         using var server = new ScriptedServer(_ => Reply.Close);
         using RaftStoreClient client = Clients.Hasty(TimeSpan.FromSeconds(2), server.Endpoint);
 
-        Assert.Equal(Outcome.Unknown, (await Clients.FailsAsync(() => client.PutAsync("a", "1", Options))).Outcome);
+        Assert.Equal(WriteOutcome.Unknown, (await Clients.FailsAsync(() => client.PutAsync("a", "1", Options))).Outcome);
         Assert.True(server.Requests.Count > 1);
     }
 
@@ -41,6 +41,6 @@ public sealed class IdempotentWriteTests
         using var server = new ScriptedServer((_, before) => before == 0 ? Reply.Close : Reply.Problem(507, "disk-full", outcome: "not-applied"));
         using RaftStoreClient client = Clients.Hasty(TimeSpan.FromSeconds(2), server.Endpoint);
 
-        Assert.Equal(Outcome.Unknown, (await Clients.FailsAsync(() => client.PutAsync("a", "1", Options))).Outcome);
+        Assert.Equal(WriteOutcome.Unknown, (await Clients.FailsAsync(() => client.PutAsync("a", "1", Options))).Outcome);
     }
 }

@@ -8,6 +8,8 @@ public sealed class LeaderTrackingTests
 {
     private const string Written = """{"revision":7,"version":1,"count":0}""";
 
+    private static readonly ApiRequest Read = ApiRequest.Get("/");
+
     [Fact]
     public async Task Put_LeaderKnownByName_GoesThereFirst()
     {
@@ -81,35 +83,38 @@ public sealed class LeaderTrackingTests
     }
 
     [Fact]
-    public void Endpoints_HintOfAnOlderTerm_IsDropped()
+    public void Endpoints_HintOfAnOlderTerm_IsDroppedWithItsNode()
     {
-        var endpoints = new EndpointSet([new Uri("http://a:1"), new Uri("http://b:1"), new Uri("http://c:1")]);
-        endpoints.Learn(0, "n1", "n2", 5);
-        endpoints.Learn(1, "n2", "n2", 5);
-        endpoints.Learn(2, "n3", "n3", 4);
+        (EndpointSet endpoints, NodeEndpoint[] nodes) = Endpoints(3);
+        endpoints.Observe(nodes[0], "n1", "n2", 5);
+        endpoints.Observe(nodes[1], "n2", "n2", 5);
+        endpoints.Observe(nodes[2], "n3", "n3", 4);
 
-        Assert.Equal(1, endpoints.First(prefersLeader: true));
+        Assert.Equal((nodes[1], false), (endpoints.First(Read), endpoints.IsUsable(nodes[2], Read)));
 
-        endpoints.Learn(2, "n3", "n3", 6);
-        Assert.Equal(2, endpoints.First(prefersLeader: true));
+        endpoints.Observe(nodes[2], "n3", "n3", 6);
+        Assert.Same(nodes[2], endpoints.First(Read));
     }
 
     [Fact]
     public void Endpoints_NodeMovedToAnotherAddress_IsFoundThere()
     {
-        var endpoints = new EndpointSet([new Uri("http://a:1"), new Uri("http://b:1")]);
-        endpoints.Learn(0, "n1", "n1", 1);
-        endpoints.Learn(1, "n1", "n1", 2);
+        (EndpointSet endpoints, NodeEndpoint[] nodes) = Endpoints(2);
+        endpoints.Observe(nodes[0], "n1", "n1", 1);
+        endpoints.Observe(nodes[1], "n1", "n1", 2);
 
-        Assert.Equal(1, endpoints.Find("n1"));
+        Assert.Same(nodes[1], endpoints.First(Read));
     }
 
     [Fact]
-    public void Endpoints_StaleReads_TakeTurns()
+    public void Endpoints_StaleReads_TakeTurnsAndSkipAnOpenBreaker()
     {
-        var endpoints = new EndpointSet([new Uri("http://a:1"), new Uri("http://b:1")]);
+        (EndpointSet endpoints, NodeEndpoint[] nodes) = Endpoints(2);
+        ApiRequest stale = Read with { PrefersLeader = false };
+        Assert.Equal([nodes[0], nodes[1], nodes[0]], Enumerable.Range(0, 3).Select(_ => endpoints.First(stale)));
 
-        Assert.Equal([0, 1, 0], Enumerable.Range(0, 3).Select(_ => endpoints.First(prefersLeader: false)));
+        endpoints.Failed(nodes[0], "is down");
+        Assert.Equal([nodes[1], nodes[1]], Enumerable.Range(0, 2).Select(_ => endpoints.First(stale)));
     }
 
     [Fact]
@@ -120,17 +125,13 @@ public sealed class LeaderTrackingTests
         {
             int count = random.Next(1, 8);
             var rounds = new RoundRobin(count, random.Next(count));
-            for (int round = 0; round < 3; round++)
+            var seen = new List<int>();
+            while (!rounds.IsOver)
             {
-                var seen = new List<int>();
-                while (!rounds.IsOver)
-                {
-                    seen.Add(rounds.Take(random.Next(-1, count)));
-                }
-
-                Assert.Equal(Enumerable.Range(0, count), seen.Order());
-                rounds.Restart();
+                seen.Add(rounds.Take(random.Next(-1, count)));
             }
+
+            Assert.Equal(Enumerable.Range(0, count), seen.Order());
         }
     }
 
@@ -142,13 +143,19 @@ public sealed class LeaderTrackingTests
         Assert.Equal("2 0 1", string.Join(' ', Enumerable.Range(0, 3).Select(_ => rounds.Take(-1).ToString(CultureInfo.InvariantCulture))));
     }
 
+    private static (EndpointSet, NodeEndpoint[]) Endpoints(int count)
+    {
+        EndpointSet endpoints = new(new ClientContext(new() { Endpoints = [.. Enumerable.Range(1, count).Select(port => new Uri($"http://a:{port}"))] }));
+        return (endpoints, endpoints.All);
+    }
+
     private static async Task ReadStaleAsync(RaftStoreClient client, int times, bool ignoreFailures = false)
     {
         for (int i = 0; i < times; i++)
         {
             try
             {
-                await client.CountAsync(KeyRange.All, ReadConsistency.Stale);
+                await client.CountAsync(KeyRange.All, new ListOptions { Consistency = ReadConsistency.Stale });
             }
             catch (RaftStoreException) when (ignoreFailures)
             {

@@ -70,7 +70,7 @@ public sealed class RaftStoreClientTests
         using var server = new ScriptedServer(_ => Reply.Problem(412, "condition-failed", "not-applied"));
         using RaftStoreClient client = Clients.Patient(server.Endpoint);
 
-        DeleteResult result = await client.DeleteAsync("k", WriteCondition.IfExists);
+        DeleteResult result = await client.DeleteAsync("k", new DeleteOptions { Condition = WriteCondition.IfExists });
 
         Assert.Equal((false, null), (result.Applied, result.CurrentModRevision));
     }
@@ -103,11 +103,11 @@ public sealed class RaftStoreClientTests
         using var server = new ScriptedServer(_ => Reply.Value("v", 3, "RaftStore-Staleness-Ms: 120", "RaftStore-Node: n2"));
         using RaftStoreClient client = Clients.Patient(server.Endpoint);
 
-        GetResult result = await client.GetAsync("k", ReadConsistency.Stale);
+        GetResult result = await client.ReadAsync("k", new ReadOptions { Consistency = ReadConsistency.Stale });
 
         Assert.Equal("/v1/kv/k?consistency=stale", server.Requests[0].Target);
         Assert.Equal((9L, "n2", TimeSpan.FromMilliseconds(120)), (result.Revision, result.Node, result.Staleness));
-        Assert.Equal((1L, 3L, 2L), (result.Item!.CreateRevision, result.Item.ModRevision, result.Item.Version));
+        Assert.Equal((1L, 3L, 2L), (result.Entry!.CreateRevision, result.Entry.ModRevision, result.Entry.Version));
     }
 
     [Fact]
@@ -116,11 +116,11 @@ public sealed class RaftStoreClientTests
         using var server = new ScriptedServer(_ => Reply.Value("v", 3));
         using RaftStoreClient client = Clients.Patient(server.Endpoint);
 
-        await client.GetAsync("k"u8.ToArray(), new ReadOptions { MinRevision = 12 });
-        await client.GetAsync("k"u8.ToArray(), new ReadOptions { Consistency = ReadConsistency.Stale, MaxStaleness = TimeSpan.FromSeconds(2) });
+        await client.ReadAsync("k"u8.ToArray(), new ReadOptions { MinRevision = 12 });
+        await client.ReadAsync("k"u8.ToArray(), new ReadOptions { Consistency = ReadConsistency.Stale, MaxStaleness = TimeSpan.FromSeconds(2) });
 
         Assert.Equal(["/v1/kv/k?min_revision=12", "/v1/kv/k?consistency=stale&max_staleness=2000ms"], server.Requests.Select(request => request.Target));
-        await Assert.ThrowsAsync<ArgumentException>(() => client.GetAsync("k"u8.ToArray(), new ReadOptions { MaxStaleness = TimeSpan.FromSeconds(2) }));
+        await Assert.ThrowsAsync<ArgumentException>(() => client.ReadAsync("k"u8.ToArray(), new ReadOptions { MaxStaleness = TimeSpan.FromSeconds(2) }));
     }
 
     [Fact]
@@ -129,8 +129,8 @@ public sealed class RaftStoreClientTests
         using var server = new ScriptedServer(_ => Reply.Value("v", 3));
         using RaftStoreClient client = Clients.Patient(server.Endpoint);
 
-        await client.GetAsync("a/../b", ReadConsistency.Stale);
-        await client.GetAsync("a%2Fb");
+        await client.ReadAsync("a/../b", new ReadOptions { Consistency = ReadConsistency.Stale });
+        await client.ReadAsync("a%2Fb");
 
         Assert.Equal(["/v1/kv?key64=YS8uLi9i&consistency=stale", "/v1/kv/a%252Fb"], server.Requests.Select(request => request.Target));
     }
@@ -146,12 +146,12 @@ public sealed class RaftStoreClientTests
         }));
         using RaftStoreClient client = Clients.Patient(server.Endpoint);
 
-        var items = new List<KvItem>();
+        var items = new List<StoreEntry>();
         string? cursor = null;
         do
         {
             ListPage page = await client.ListPageAsync(KeyRange.Prefix("x/"), new ListOptions { PageSize = 2, KeysOnly = true, Reverse = true }, cursor);
-            items.AddRange(page.Items);
+            items.AddRange(page.Entries);
             cursor = page.Cursor;
         }
         while (cursor is not null);
@@ -184,7 +184,7 @@ public sealed class RaftStoreClientTests
         using var server = new ScriptedServer(_ => Reply.Json(200, """{"revision":9,"count":123456,"more":false}"""));
         using RaftStoreClient client = Clients.Patient(server.Endpoint);
 
-        Assert.Equal(123456, await client.CountAsync(KeyRange.Between("a"u8.ToArray(), "b"u8.ToArray()), ReadConsistency.Stale));
+        Assert.Equal(123456, await client.CountAsync(KeyRange.Between("a", "b"), new ListOptions { Consistency = ReadConsistency.Stale }));
         Assert.Equal("/v1/kv?start=a&end=b&count_only=true&consistency=stale", server.Requests[0].Target);
     }
 
@@ -200,7 +200,7 @@ public sealed class RaftStoreClientTests
             """));
         using RaftStoreClient client = Clients.Patient(server.Endpoint);
 
-        ClusterStatus cluster = await client.ClusterAsync();
+        ClusterStatus cluster = await client.Maintenance.ClusterAsync();
 
         Assert.Null(cluster.Leader);
         Assert.Equal((4L, 17L), (cluster.Term, cluster.CommitIndex));
@@ -216,11 +216,34 @@ public sealed class RaftStoreClientTests
     [InlineData("http://user@127.0.0.1:1")]
     [InlineData("/relative")]
     public void Options_EndpointOfAnotherForm_IsRefused(string endpoint) => Assert.Throws<ArgumentException>(
-        () => new RaftStoreClient(new RaftStoreClientOptions { Endpoints = [new Uri(endpoint, UriKind.RelativeOrAbsolute)] }));
+        () => Clients.Plain(new RaftStoreClientOptions { Endpoints = [new Uri(endpoint, UriKind.RelativeOrAbsolute)] }));
 
     [Fact]
     public void Options_NoEndpoint_IsRefused() =>
-        Assert.Throws<ArgumentException>(() => new RaftStoreClient(new RaftStoreClientOptions { Endpoints = [] }));
+        Assert.Throws<ArgumentException>(() => Clients.Plain(new RaftStoreClientOptions { Endpoints = [] }));
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Get_BehindFourOthers_SharesATransactionOrFallsBack(bool isAllowed)
+    {
+        TaskCompletionSource queued = new();
+        using var server = new ScriptedServer(request =>
+        {
+            queued.Task.Wait();
+            return request.Target != "/v1/txn" ? Reply.Value("alone", 3) : !isAllowed ? Reply.Problem(403, "forbidden", "not-applied") : Reply.Json(200, """
+                {"succeeded":true,"revision":9,"responses":[{"get":{"items":[]}},
+                {"get":{"items":[{"key":"aw==","value":"c2hhcmVk","createRevision":2,"modRevision":5,"version":2}]}}]}
+                """);
+        });
+        await using RaftStoreClient client = Clients.Default([server.Endpoint], options => options.TimeProvider = new ManualClock());
+
+        Task<string?>[] gets = [.. Enumerable.Range(0, 6).Select(_ => client.GetStringAsync("k"))];
+        queued.SetResult();
+
+        Assert.Equal<string?>(isAllowed ? [null, "shared"] : ["alone", "alone"], (await Task.WhenAll(gets)).Skip(4));
+        Assert.Single(server.Requests, request => request.Target == "/v1/txn");
+    }
 
     [Fact]
     public async Task Calls_ManyAtOnce_ShareTheClient()
@@ -229,7 +252,7 @@ public sealed class RaftStoreClientTests
         using RaftStoreClient client = Clients.Patient(server.Endpoint);
 
         string[] answers = await Task.WhenAll(Enumerable.Range(0, 50).Select(async i =>
-            Encoding.UTF8.GetString((await client.GetAsync($"k{i}")).Item!.Value.Span)));
+            Encoding.UTF8.GetString((await client.ReadAsync($"k{i}")).Entry!.Value.Span)));
 
         Assert.Equal(Enumerable.Range(0, 50).Select(i => $"/v1/kv/k{i}"), answers);
     }

@@ -19,9 +19,9 @@ public sealed class ReadRetryTests
         using var server = new ScriptedServer(_ => Reply.Value("hello", 3));
         using RaftStoreClient client = Clients.Patient(broken.Endpoint, server.Endpoint);
 
-        GetResult result = await client.GetAsync("k");
+        GetResult result = await client.ReadAsync("k");
 
-        Assert.Equal("hello", Encoding.UTF8.GetString(result.Item!.Value.Span));
+        Assert.Equal("hello", Encoding.UTF8.GetString(result.Entry!.Value.Span));
         Assert.Single(broken.Requests);
     }
 
@@ -36,9 +36,9 @@ public sealed class ReadRetryTests
             using var broken = new ScriptedServer(_ => whole.CutAt(length));
             using RaftStoreClient client = Clients.Patient(broken.Endpoint, server.Endpoint);
 
-            GetResult result = await client.GetAsync("k");
+            GetResult result = await client.ReadAsync("k");
 
-            Assert.Equal("hello", Encoding.UTF8.GetString(result.Item!.Value.Span));
+            Assert.Equal("hello", Encoding.UTF8.GetString(result.Entry!.Value.Span));
         }
     }
 
@@ -47,42 +47,16 @@ public sealed class ReadRetryTests
     {
         using var silent = new ScriptedServer(_ => Reply.Silence);
         using var server = new ScriptedServer(_ => Reply.Value("hello", 3));
-        using var client = new RaftStoreClient(new RaftStoreClientOptions
+        using var client = Clients.Plain(new RaftStoreClientOptions
         {
             Endpoints = [silent.Endpoint, server.Endpoint],
             ClusterId = "c1",
             Timeout = TimeSpan.FromSeconds(60),
-            HedgingDelay = TimeSpan.FromMilliseconds(100),
+            AttemptTimeout = TimeSpan.FromMilliseconds(100),
         });
 
-        Assert.NotNull((await client.GetAsync("k")).Item);
-        Assert.Single(silent.Requests);
-    }
-
-    [Fact]
-    public async Task Get_SlowNodeRespondsFirst_Wins()
-    {
-        var bothAsked = new TaskCompletionSource();
-        using var slow = new ScriptedServer(_ =>
-        {
-            bothAsked.Task.Wait(TimeSpan.FromSeconds(30));
-            return Reply.Value("slow", 3);
-        });
-        using var silent = new ScriptedServer(_ =>
-        {
-            bothAsked.TrySetResult();
-            return Reply.Silence;
-        });
-        using var client = new RaftStoreClient(new RaftStoreClientOptions
-        {
-            Endpoints = [slow.Endpoint, silent.Endpoint],
-            Timeout = TimeSpan.FromSeconds(60),
-            HedgingDelay = TimeSpan.FromMilliseconds(50),
-        });
-
-        GetResult result = await client.GetAsync("k");
-
-        Assert.Equal("slow", Encoding.UTF8.GetString(result.Item!.Value.Span));
+        Assert.NotNull((await client.ReadAsync("k")).Entry);
+        Assert.NotEmpty(silent.Requests);
     }
 
     [Fact]
@@ -92,7 +66,7 @@ public sealed class ReadRetryTests
         using var refusing = new ScriptedServer(_ => Reply.Problem(503, "no-leader", null));
         using RaftStoreClient client = Clients.Hasty(timeout, silent.Endpoint, refusing.Endpoint, ScriptedServer.RefusingEndpoint());
 
-        RaftStoreException failure = await Clients.FailsAsync(() => client.GetAsync("k"));
+        RaftStoreException failure = await Clients.FailsAsync(() => client.ReadAsync("k"));
 
         // The client asks again after it has received a refusal.
         if (refusing.Requests.Count < 2)
@@ -110,9 +84,9 @@ public sealed class ReadRetryTests
         using var silent = new ScriptedServer(_ => Reply.Silence);
         using RaftStoreClient client = Clients.Hasty(TimeSpan.FromMilliseconds(500), silent.Endpoint);
 
-        RaftStoreException failure = await Clients.FailsAsync(() => client.GetAsync("k"));
+        RaftStoreException failure = await Clients.FailsAsync(() => client.ReadAsync("k"));
 
-        Assert.Equal(Outcome.NotApplied, failure.Outcome);
+        Assert.Equal(WriteOutcome.NotApplied, failure.Outcome);
         Assert.Contains("not respond in time", failure.Message, StringComparison.Ordinal);
     }
 
@@ -125,9 +99,9 @@ public sealed class ReadRetryTests
         using var server = new ScriptedServer(_ => Reply.Problem(status, "x", "not-applied"));
         using RaftStoreClient client = Clients.Patient(server.Endpoint);
 
-        RaftStoreException failure = await Clients.FailsAsync(() => client.GetAsync("k"));
+        RaftStoreException failure = await Clients.FailsAsync(() => client.ReadAsync("k"));
 
-        Assert.Equal((status, Outcome.NotApplied), (failure.Status, failure.Outcome));
+        Assert.Equal((status, WriteOutcome.NotApplied), (failure.Status, failure.Outcome));
         Assert.Single(server.Requests);
     }
 
@@ -137,7 +111,7 @@ public sealed class ReadRetryTests
         using var server = new ScriptedServer(_ => Reply.NotFound("RaftStore-Node: n1"));
         using RaftStoreClient client = Clients.Patient(server.Endpoint);
 
-        GetResult result = await client.GetAsync("k");
+        GetResult result = await client.ReadAsync("k");
 
         Assert.Equal(new GetResult(null, 9, "n1", null), result);
     }
@@ -148,7 +122,7 @@ public sealed class ReadRetryTests
         using var server = new ScriptedServer(_ => Reply.Empty(404));
         using RaftStoreClient client = Clients.Patient(server.Endpoint);
 
-        RaftStoreException failure = await Clients.FailsAsync(() => client.GetAsync("k"));
+        RaftStoreException failure = await Clients.FailsAsync(() => client.ReadAsync("k"));
 
         Assert.Equal(404, failure.Status);
     }
@@ -159,7 +133,7 @@ public sealed class ReadRetryTests
         using var server = new ScriptedServer(_ => Reply.Json(200, "<html>"));
         using RaftStoreClient client = Clients.Patient(server.Endpoint);
 
-        RaftStoreException failure = await Clients.FailsAsync(() => client.GetAsync("k"));
+        RaftStoreException failure = await Clients.FailsAsync(() => client.ReadAsync("k"));
 
         Assert.Contains("is it a RaftStore node?", failure.Message, StringComparison.Ordinal);
     }
@@ -168,16 +142,16 @@ public sealed class ReadRetryTests
     public async Task Get_ResponseLargerThanTheLimit_IsRefused()
     {
         using var server = new ScriptedServer(_ => Reply.Value(new string('x', 5000), 3));
-        using var client = new RaftStoreClient(new RaftStoreClientOptions
+        using var client = Clients.Plain(new RaftStoreClientOptions
         {
             Endpoints = [server.Endpoint],
             Timeout = TimeSpan.FromMilliseconds(300),
             MaxResponseBytes = 4999,
         });
 
-        RaftStoreException failure = await Clients.FailsAsync(() => client.GetAsync("k"));
+        RaftStoreException failure = await Clients.FailsAsync(() => client.ReadAsync("k"));
 
-        Assert.Equal(Outcome.NotApplied, failure.Outcome);
+        Assert.Equal(WriteOutcome.NotApplied, failure.Outcome);
     }
 
     [Fact]
@@ -194,7 +168,7 @@ public sealed class ReadRetryTests
         });
         using RaftStoreClient client = Clients.Patient(server.Endpoint);
 
-        await client.GetAsync("k");
+        await client.ReadAsync("k");
 
         Assert.InRange(waited, 900, 60_000);
     }
@@ -205,11 +179,11 @@ public sealed class ReadRetryTests
         using var server = new ScriptedServer(_ => Reply.Json(200, """{"id":"1","name":"n1"}"""));
         using RaftStoreClient client = Clients.Patient(server.Endpoint);
 
-        NodeStatus status = await client.StatusAsync(server.Endpoint);
-        RaftStoreException failure = await Clients.FailsAsync(() => client.StatusAsync(ScriptedServer.RefusingEndpoint()));
+        NodeStatus status = await client.Maintenance.StatusAsync(server.Endpoint);
+        RaftStoreException failure = await Clients.FailsAsync(() => client.Maintenance.StatusAsync(ScriptedServer.RefusingEndpoint()));
 
         Assert.Equal("n1", status.Name);
-        Assert.Equal(Outcome.NotApplied, failure.Outcome);
+        Assert.Equal(WriteOutcome.NotApplied, failure.Outcome);
         Assert.Single(server.Requests);
     }
 }

@@ -12,24 +12,11 @@ public sealed class TransactionTests
         using var server = new ScriptedServer(_ => Reply.Json(200, """{"succeeded":true,"revision":9,"responses":[]}"""));
         using RaftStoreClient client = Clients.Patient(server.Endpoint);
 
-        await client.TransactAsync(new Transaction
-        {
-            Compare =
-            {
-                Comparison.Of("k", ComparisonTarget.ModRevision, ComparisonOperator.Less, 5),
-                Comparison.OfValue("k", ComparisonOperator.NotEqual, "v"),
-                Comparison.Exists("k", exists: false),
-            },
-            Success =
-            {
-                Operation.Put("k", "v", withPrevious: true),
-                Operation.Delete("k"),
-                Operation.Delete(KeyRange.Prefix("k")),
-                Operation.Get(KeyRange.Between("a"u8.ToArray(), "b"u8.ToArray()), limit: 7),
-                Operation.Get(KeyRange.All),
-                Operation.Transact(new Transaction { Failure = { Operation.Get("k") } }),
-            },
-        });
+        await client.Txn()
+            .If("k", TxnField.ModRevision, TxnOperator.Less, 5).IfValue("k", "v", TxnOperator.NotEqual).IfAbsent("k")
+            .Put("k", "v", withPrevious: true).Delete("k").Delete(KeyRange.Prefix("k")).Get(KeyRange.Between("a", "b"), limit: 7).Get(KeyRange.All)
+            .Nested(nested => nested.Else().Get("k"))
+            .CommitAsync();
 
         ScriptedRequest request = Assert.Single(server.Requests);
         Assert.Equal(("POST", "/v1/txn", "application/json"), (request.Method, request.Target, request.Headers["Content-Type"]));
@@ -53,15 +40,15 @@ public sealed class TransactionTests
             """.Replace("ITEM", Item, StringComparison.Ordinal)));
         using RaftStoreClient client = Clients.Patient(server.Endpoint);
 
-        TransactionResult result = await client.TransactAsync(new Transaction());
+        TxnResult result = await client.Txn().CommitAsync();
 
         Assert.Equal((false, 9L, 5), (result.Succeeded, result.Revision, result.Operations.Count));
         Assert.Equal([3, 1, 0, 0, 0], result.Operations.Select(operation => operation.Version));
-        Assert.Equal([1, 0, 1, 1, 0], result.Operations.Select(operation => operation.Items.Count));
-        Assert.All(result.Operations.SelectMany(operation => operation.Items), item => Assert.Equal("old", Encoding.UTF8.GetString(item.Value.Span)));
+        Assert.Equal([1, 0, 1, 1, 0], result.Operations.Select(operation => operation.Entries.Count));
+        Assert.All(result.Operations.SelectMany(operation => operation.Entries), item => Assert.Equal("old", Encoding.UTF8.GetString(item.Value.Span)));
         Assert.Equal((1, true), (result.Operations[2].Deleted, result.Operations[3].HasMore));
         Assert.True(result.Operations[4].Nested!.Succeeded);
-        Assert.Empty(Assert.Single(result.Operations[4].Nested!.Operations).Items);
+        Assert.Empty(Assert.Single(result.Operations[4].Nested!.Operations).Entries);
     }
 
     [Theory]
@@ -72,9 +59,9 @@ public sealed class TransactionTests
         using var server = new ScriptedServer((_, before) => before == 0 ? Reply.Close
             : Reply.Json(200, """{"succeeded":true,"revision":9,"responses":[]}"""));
         using RaftStoreClient client = Clients.Patient(server.Endpoint);
-        var transaction = new Transaction { Success = { onlyReads ? Operation.Get("k") : Operation.Put("k", "v") } };
+        TxnBuilder transaction = client.Txn().Nested(nested => _ = onlyReads ? nested.Get("k") : nested.Put("k", "v"));
 
-        Task<TransactionResult> call = client.TransactAsync(transaction);
+        Task<TxnResult> call = transaction.CommitAsync();
 
         if (onlyReads)
         {
@@ -82,7 +69,7 @@ public sealed class TransactionTests
         }
         else
         {
-            Assert.Equal(Outcome.Unknown, (await Assert.ThrowsAsync<RaftStoreException>(() => call)).Outcome);
+            Assert.Equal(WriteOutcome.Unknown, (await Assert.ThrowsAsync<RaftStoreException>(() => call)).Outcome);
         }
 
         Assert.Equal(attempts, server.Requests.Count);

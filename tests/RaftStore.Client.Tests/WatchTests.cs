@@ -8,6 +8,8 @@ public sealed class WatchTests
 {
     private const string Begin = "event: progress\nid: 4\ndata: {\"revision\":4}\n\n";
 
+    private static readonly WatchOptions FromStart = new() { FromRevision = 5 };
+
     [Fact]
     public async Task Watch_ConnectionEnds_ContinuesAfterTheLastRevision()
     {
@@ -20,10 +22,10 @@ public sealed class WatchTests
         using RaftStoreClient client = Clients.Patient(server.Endpoint);
         List<string> seen = [];
 
-        await foreach (WatchUpdate update in client.WatchAsync(KeyRange.Prefix("k"), new WatchOptions { WithPrevious = true, Only = KeyChangeKind.Put }))
+        await foreach (WatchUpdate update in client.WatchAsync(KeyRange.Prefix("k"), new() { WithPrevious = true, Only = KeyChangeKind.Put, FromRevision = 5 }))
         {
             KeyChange change = Assert.Single(update.Changes);
-            seen.Add($"{update.Revision}:{Encoding.UTF8.GetString(change.Item.Value.Span)}");
+            seen.Add($"{update.Revision}:{Encoding.UTF8.GetString(change.Entry.Value.Span)}");
             if (update.Revision == 12)
             {
                 break;
@@ -31,8 +33,8 @@ public sealed class WatchTests
         }
 
         Assert.Equal(["5:a", "7:b", "12:c"], seen);
-        string target = "/v1/watch?prev=true&filter=put&prefix=k&progress=3s";
-        Assert.Equal([target, target + "&from_revision=8", target + "&from_revision=10"], server.Requests.Select(request => request.Target));
+        string target = "/v1/watch?prev=true&filter=put&prefix=k&progress=3s&from_revision=";
+        Assert.Equal([target + "5", target + "8", target + "10"], server.Requests.Select(request => request.Target));
     }
 
     // Defect: once every node had ended it, it stayed with the last one, even if that was cut off.
@@ -43,7 +45,7 @@ public sealed class WatchTests
         using var cutOff = new ScriptedServer(_ => Reply.Binary(Encoding.UTF8.GetBytes(Begin)));
         using RaftStoreClient client = Clients.Patient(restarted.Endpoint, cutOff.Endpoint);
 
-        Assert.Equal(5, (await client.WatchAsync("k").FirstAsync().AsTask().WaitAsync(TimeSpan.FromMinutes(1))).Revision);
+        Assert.Equal(5, (await client.WatchAsync("k", FromStart).FirstAsync().AsTask().WaitAsync(TimeSpan.FromMinutes(1))).Revision);
     }
 
     [Theory]
@@ -54,9 +56,9 @@ public sealed class WatchTests
         using var server = new ScriptedServer(_ => Reply.Binary(Encoding.UTF8.GetBytes($"{Begin}event: {name}\ndata: {{\"resume\":77}}\n\n")));
         using RaftStoreClient client = Clients.Patient(server.Endpoint);
 
-        RaftStoreException failure = await Clients.FailsAsync(() => CountAsync(client.WatchAsync("k")));
+        RaftStoreException failure = await Clients.FailsAsync(() => CountAsync(client.WatchAsync("k", FromStart)));
 
-        Assert.Equal((410, RaftStoreException.Compacted), (failure.Status, failure.Type));
+        Assert.Equal((410, Contracts.ErrorTypes.Compacted), (failure.Status, failure.Type));
         Assert.Contains("77", failure.Message, StringComparison.Ordinal);
     }
 
@@ -68,9 +70,56 @@ public sealed class WatchTests
 
         RaftStoreException failure = await Clients.FailsAsync(() => CountAsync(client.WatchAsync("k", new WatchOptions { FromRevision = 2 })));
 
-        Assert.Equal((410, RaftStoreException.Compacted), (failure.Status, failure.Type));
+        Assert.Equal((410, Contracts.ErrorTypes.Compacted), (failure.Status, failure.Type));
         Assert.EndsWith("&from_revision=2", Assert.Single(server.Requests).Target, StringComparison.Ordinal);
     }
+
+    [Fact]
+    public async Task Watch_NodeFreezes_ContinuesElsewhere()
+    {
+        using ScriptedServer frozen = new(_ => Endless(Begin)) { Probe = Reply.Silence };
+        using ScriptedServer other = new(_ => Endless(Change(5, "a")));
+        RecordedLog log = new();
+        await using RaftStoreClient client = Clients.Default([frozen.Endpoint, other.Endpoint], options => options.LoggerFactory = log);
+
+        Assert.Equal(5, (await client.WatchAsync("k", FromStart).FirstAsync()).Revision);
+
+        Assert.Contains(log.Lines, line => line.Contains($"{frozen.Endpoint.Authority} does not respond", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task Watch_AllNodesDown_RaisesAnEventAndEndsAfterMaxOutage()
+    {
+        using ScriptedServer server = new(_ => Endless(Change(5, "a")));
+        await using RaftStoreClient client = Clients.Default([server.Endpoint]);
+        TaskCompletionSource told = new();
+        client.StateChanged += (_, _) => throw new InvalidOperationException("This must not keep the event from the next handler.");
+        client.StateChanged += (_, change) => _ = change.State == RaftStoreConnectionState.Disconnected && told.TrySetResult();
+        await using IAsyncEnumerator<WatchUpdate> watch =
+            client.WatchAsync("k", new WatchOptions { FromRevision = 5, MaxOutage = TimeSpan.FromMilliseconds(500) }).GetAsyncEnumerator();
+        Assert.True(await watch.MoveNextAsync());
+
+        server.Dispose();
+
+        Assert.True((await Clients.FailsAsync(() => watch.MoveNextAsync().AsTask())).IsTransient);
+        await told.Task.WaitAsync(Eventually.Deadline);
+    }
+
+    [Fact]
+    public async Task Watch_ClientDisposed_Ends()
+    {
+        using ScriptedServer server = new(_ => Endless(Change(5, "a")));
+        RaftStoreClient client = Clients.Default([server.Endpoint]);
+        await using IAsyncEnumerator<WatchUpdate> watch = client.WatchAsync("k", FromStart).GetAsyncEnumerator();
+        Assert.True(await watch.MoveNextAsync());
+        Task next = watch.MoveNextAsync().AsTask();
+
+        await client.DisposeAsync();
+
+        await Assert.ThrowsAsync<RaftStoreDisposedException>(() => next);
+    }
+
+    private static Reply Endless(string events) => new(Encoding.UTF8.GetBytes($"HTTP/1.1 200 OK\r\n\r\n{events}"), ThenHang: true);
 
     private static string Change(long revision, string value) =>
         $$"""

@@ -1,3 +1,4 @@
+using System.Net.Sockets;
 using RaftStore.Client.Tests.Fakes;
 
 namespace RaftStore.Client.Tests;
@@ -21,7 +22,7 @@ public sealed class WriteRetryTests
 
         RaftStoreException failure = await Clients.FailsAsync(() => RunAsync(client, write));
 
-        Assert.Equal(Outcome.Unknown, failure.Outcome);
+        Assert.Equal(WriteOutcome.Unknown, failure.Outcome);
         Assert.Null(failure.Status);
         Assert.Contains("closed the connection", failure.Message, StringComparison.Ordinal);
         Assert.Single(server.Requests);
@@ -35,11 +36,11 @@ public sealed class WriteRetryTests
         // When a reused connection ends like this, HTTP libraries resend a request without content by themselves.
         using var server = new ScriptedServer((_, before) => before == 0 ? Reply.Value("v", 3) : Reply.Close);
         using RaftStoreClient client = Clients.Patient(server.Endpoint);
-        await client.GetAsync("k");
+        await client.ReadAsync("k");
 
         RaftStoreException failure = await Clients.FailsAsync(() => RunAsync(client, write));
 
-        Assert.Equal(Outcome.Unknown, failure.Outcome);
+        Assert.Equal(WriteOutcome.Unknown, failure.Outcome);
         Assert.Equal(2, server.Requests.Count);
         Assert.Equal(1, server.Connections);
     }
@@ -56,7 +57,7 @@ public sealed class WriteRetryTests
 
             RaftStoreException failure = await Clients.FailsAsync(() => client.PutAsync("k", "v"));
 
-            Assert.Equal(Outcome.Unknown, failure.Outcome);
+            Assert.Equal(WriteOutcome.Unknown, failure.Outcome);
             Assert.Single(server.Requests);
         }
     }
@@ -76,7 +77,7 @@ public sealed class WriteRetryTests
             return false;
         }
 
-        Assert.Equal(Outcome.Unknown, failure.Outcome);
+        Assert.Equal(WriteOutcome.Unknown, failure.Outcome);
         Assert.Contains("not respond in time", failure.Message, StringComparison.Ordinal);
         Assert.Single(server.Requests);
         Assert.Empty(other.Requests);
@@ -91,7 +92,7 @@ public sealed class WriteRetryTests
 
         RaftStoreException failure = await Clients.FailsAsync(() => RunAsync(client, write));
 
-        Assert.Equal(Outcome.NotApplied, failure.Outcome);
+        Assert.Equal(WriteOutcome.NotApplied, failure.Outcome);
         Assert.Null(failure.Status);
         Assert.Equal(8, failure.Attempts);
         Assert.Contains("refused the connection", failure.Message, StringComparison.Ordinal);
@@ -109,6 +110,16 @@ public sealed class WriteRetryTests
         Assert.Single(server.Requests);
     }
 
+    // Defect: "127.0.0.1 refused the connection" did not show that the port was missing, so that port 80 was tried.
+    [Fact]
+    public void GiveUp_EndpointWithoutPort_NamesThePortThatWasTried()
+    {
+        FailedAttempts log = new();
+        log.Add(new Uri("http://127.0.0.1"), new(new SocketException((int)SocketError.ConnectionRefused), mayHaveBeenSent: false, timedOut: false));
+
+        Assert.Equal("127.0.0.1:80 refused the connection", log.GiveUp(new Call(ApiRequest.Get("/"), default, default)).Message);
+    }
+
     [Fact]
     public async Task Put_ConnectionNeverEstablished_IsNotApplied()
     {
@@ -117,7 +128,7 @@ public sealed class WriteRetryTests
 
         RaftStoreException failure = await Clients.FailsAsync(() => client.PutAsync("k", "v"));
 
-        Assert.Equal(Outcome.NotApplied, failure.Outcome);
+        Assert.Equal(WriteOutcome.NotApplied, failure.Outcome);
         Assert.Contains("could not be reached", failure.Message, StringComparison.Ordinal);
     }
 
@@ -125,7 +136,7 @@ public sealed class WriteRetryTests
     public async Task Put_TotalTimePassesWhileConnecting_IsNotApplied()
     {
         using var full = new FullBacklog();
-        using var client = new RaftStoreClient(new RaftStoreClientOptions
+        using var client = Clients.Plain(new RaftStoreClientOptions
         {
             Endpoints = [full.Endpoint],
             Timeout = TimeSpan.FromMilliseconds(200),
@@ -134,7 +145,7 @@ public sealed class WriteRetryTests
 
         RaftStoreException failure = await Clients.FailsAsync(() => client.PutAsync("k", new string('v', 100_000)));
 
-        Assert.Equal(Outcome.NotApplied, failure.Outcome);
+        Assert.Equal(WriteOutcome.NotApplied, failure.Outcome);
     }
 
     [Theory]
@@ -164,11 +175,11 @@ public sealed class WriteRetryTests
             hold.Wait(TimeSpan.FromSeconds(4));
             return Reply.Problem(503, "no-leader", "not-applied");
         });
-        using var client = new RaftStoreClient(new RaftStoreClientOptions { Endpoints = [server.Endpoint], Timeout = TimeSpan.FromSeconds(10) });
+        using var client = Clients.Plain(new RaftStoreClientOptions { Endpoints = [server.Endpoint], Timeout = TimeSpan.FromSeconds(10) });
 
         RaftStoreException failure = await Clients.FailsAsync(() => client.PutAsync("k", "v"));
 
-        Assert.Equal((Outcome.NotApplied, 503), (failure.Outcome, failure.Status));
+        Assert.Equal((WriteOutcome.NotApplied, 503), (failure.Outcome, failure.Status));
         Assert.Single(server.Requests);
     }
 
@@ -176,11 +187,11 @@ public sealed class WriteRetryTests
     public async Task Put_RefusedUntilTimeout_HasTheServersReason()
     {
         using var server = new ScriptedServer(_ => Reply.Problem(503, "no-leader", "not-applied", "RaftStore-Leader: n2"));
-        using var client = new RaftStoreClient(new RaftStoreClientOptions { Endpoints = [server.Endpoint], Timeout = TimeSpan.FromSeconds(4) });
+        using var client = Clients.Plain(new RaftStoreClientOptions { Endpoints = [server.Endpoint], Timeout = TimeSpan.FromSeconds(4) });
 
         RaftStoreException failure = await Clients.FailsAsync(() => client.PutAsync("k", "v"));
 
-        Assert.Equal(Outcome.NotApplied, failure.Outcome);
+        Assert.Equal(WriteOutcome.NotApplied, failure.Outcome);
         Assert.Equal(503, failure.Status);
         Assert.Equal("urn:raftstore:error:no-leader", failure.Type);
         Assert.Equal("D", failure.Detail);
@@ -191,22 +202,22 @@ public sealed class WriteRetryTests
     }
 
     [Theory]
-    [InlineData(503, null, Outcome.Unknown)]
-    [InlineData(503, "unknown", Outcome.Unknown)]
-    [InlineData(429, null, Outcome.NotApplied)]
-    [InlineData(504, "unknown", Outcome.Unknown)]
-    [InlineData(504, null, Outcome.Unknown)]
-    [InlineData(504, "not-applied", Outcome.NotApplied)]
-    [InlineData(500, null, Outcome.Unknown)]
-    [InlineData(502, null, Outcome.Unknown)]
-    [InlineData(507, "not-applied", Outcome.NotApplied)]
-    [InlineData(400, "not-applied", Outcome.NotApplied)]
-    [InlineData(404, "not-applied", Outcome.NotApplied)]
-    [InlineData(409, "unknown", Outcome.Unknown)]
-    [InlineData(412, "not-applied", Outcome.NotApplied)]
-    [InlineData(413, "not-applied", Outcome.NotApplied)]
-    [InlineData(422, "not-applied", Outcome.NotApplied)]
-    public async Task Put_OtherRefusals_AreFinalWithTheirOutcome(int status, string? outcome, Outcome expected)
+    [InlineData(503, null, WriteOutcome.Unknown)]
+    [InlineData(503, "unknown", WriteOutcome.Unknown)]
+    [InlineData(429, null, WriteOutcome.NotApplied)]
+    [InlineData(504, "unknown", WriteOutcome.Unknown)]
+    [InlineData(504, null, WriteOutcome.Unknown)]
+    [InlineData(504, "not-applied", WriteOutcome.NotApplied)]
+    [InlineData(500, null, WriteOutcome.Unknown)]
+    [InlineData(502, null, WriteOutcome.Unknown)]
+    [InlineData(507, "not-applied", WriteOutcome.NotApplied)]
+    [InlineData(400, "not-applied", WriteOutcome.NotApplied)]
+    [InlineData(404, "not-applied", WriteOutcome.NotApplied)]
+    [InlineData(409, "unknown", WriteOutcome.Unknown)]
+    [InlineData(412, "not-applied", WriteOutcome.NotApplied)]
+    [InlineData(413, "not-applied", WriteOutcome.NotApplied)]
+    [InlineData(422, "not-applied", WriteOutcome.NotApplied)]
+    public async Task Put_OtherRefusals_AreFinalWithTheirOutcome(int status, string? outcome, WriteOutcome expected)
     {
         using var server = new ScriptedServer(_ => Reply.Problem(status, "x", outcome));
         using var other = new ScriptedServer(_ => Reply.Json(200, Written));
@@ -221,11 +232,11 @@ public sealed class WriteRetryTests
     }
 
     [Theory]
-    [InlineData(400, Outcome.NotApplied)]
-    [InlineData(431, Outcome.NotApplied)]
-    [InlineData(307, Outcome.NotApplied)]
-    [InlineData(503, Outcome.Unknown)]
-    public async Task Put_RefusalWithoutBody_IsJudgedByItsStatus(int status, Outcome expected)
+    [InlineData(400, WriteOutcome.NotApplied)]
+    [InlineData(431, WriteOutcome.NotApplied)]
+    [InlineData(307, WriteOutcome.NotApplied)]
+    [InlineData(503, WriteOutcome.Unknown)]
+    public async Task Put_RefusalWithoutBody_IsJudgedByItsStatus(int status, WriteOutcome expected)
     {
         using var other = new ScriptedServer(_ => Reply.Json(200, Written));
         using var server = new ScriptedServer(_ => Reply.Empty(status, $"Location: {other.Endpoint}v1/kv/k"));
@@ -249,7 +260,7 @@ public sealed class WriteRetryTests
 
         RaftStoreException failure = await Clients.FailsAsync(() => client.PutAsync("k", "v"));
 
-        Assert.Equal(Outcome.Unknown, failure.Outcome);
+        Assert.Equal(WriteOutcome.Unknown, failure.Outcome);
         Assert.Single(server.Requests);
     }
 

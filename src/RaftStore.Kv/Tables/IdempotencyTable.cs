@@ -153,7 +153,7 @@ internal readonly record struct IdempotencyKey(long Account, string Text) : ICom
     internal const int MaxLength = 64;
 
     /// <summary>True for 1 to <see cref="MaxLength"/> visible ASCII characters.</summary>
-    internal static bool IsValid(string text) => text.Length is >= 1 and <= MaxLength && text.All(character => character is > ' ' and <= '~');
+    internal static bool IsValid(string text) => text.Length is >= 1 and <= MaxLength && !text.AsSpan().ContainsAnyExceptInRange('!', '~');
 
     /// <summary>Parses the output of <see cref="ToString"/>; null if it is malformed.</summary>
     internal static IdempotencyKey? Parse(string stored)

@@ -66,6 +66,12 @@ internal sealed class LeaseTable : StateTable
     /// <summary>Restarts a lease's time to live at the given cluster time.</summary>
     internal void Renew(KvLease lease, long nowMs, long? ttlMs = null)
     {
+        // All entries of a batch have the same time, and each write of a session renews the session's lease.
+        if (lease.RenewedMs == nowMs && (ttlMs ?? lease.TtlMs) == lease.TtlMs)
+        {
+            return;
+        }
+
         KvLease renewed = lease with { RenewedMs = nowMs, TtlMs = ttlMs ?? lease.TtlMs };
         _order.Remove((lease.QueuedExpiryMs, lease.Id));
         _sum = unchecked(_sum - LeasesView.HashOf(lease) + LeasesView.HashOf(renewed));

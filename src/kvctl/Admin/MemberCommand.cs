@@ -180,7 +180,7 @@ internal static class MemberCommand
     {
         try
         {
-            ClusterStatus cluster = await session.Client.ClusterAsync(cancellationToken: cancellationToken);
+            ClusterStatus cluster = await session.Client.Maintenance.ClusterAsync(cancellationToken: cancellationToken);
             ClusterMember? staying = cluster.Members.FirstOrDefault(member =>
                 member is { Healthy: true, Client.Length: > 0 } && member.Id != old && member.Name != old && member.Name != added);
             return staying?.Client ?? FirstEndpoint();
@@ -197,12 +197,12 @@ internal static class MemberCommand
     /// <summary>Gets the members. A partitioned node knows no leader, so the other endpoints are tried too.</summary>
     private static async Task<ClusterStatus> GetClusterAsync(Session session, CancellationToken cancellationToken)
     {
-        ClusterStatus first = await session.Client.ClusterAsync(cancellationToken: cancellationToken);
+        ClusterStatus first = await session.Client.Maintenance.ClusterAsync(cancellationToken: cancellationToken);
         foreach (Uri endpoint in IsFromLeader(first) ? [] : session.Endpoints)
         {
             try
             {
-                if (await session.Client.ClusterAsync(endpoint, cancellationToken) is var other && IsFromLeader(other))
+                if (await session.Client.Maintenance.ClusterAsync(endpoint, cancellationToken) is var other && IsFromLeader(other))
                 {
                     return other;
                 }

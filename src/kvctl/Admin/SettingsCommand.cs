@@ -14,7 +14,7 @@ internal static class SettingsCommand
         var command = new Command("settings", "Shows the cluster's settings, which are the same on every node. docs/http-api.md says what each means.");
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
-            Print(session, await session.Client.SettingsAsync(session.Consistency, cancellationToken));
+            Print(session, await session.Client.Maintenance.SettingsAsync(session.Consistency, cancellationToken));
             return ExitCode.Ok;
         });
 
@@ -26,7 +26,7 @@ internal static class SettingsCommand
         var set = new Command("set", "Changes one or more settings atomically, then shows them all.") { changes };
         set.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
-            Print(session, await session.Client.ChangeSettingsAsync(Parse(session.Parsed.GetValue(changes) ?? []), cancellationToken));
+            Print(session, await session.Client.Maintenance.ChangeSettingsAsync(Parse(session.Parsed.GetValue(changes) ?? []), cancellationToken));
             return ExitCode.Ok;
         });
         command.Subcommands.Add(set);

@@ -112,7 +112,7 @@ internal sealed class BackupCommand
 
     private static async Task<int> ShowStatusAsync(Session session, CancellationToken cancellationToken)
     {
-        BackupStatus status = await session.Client.BackupsAsync(cancellationToken: cancellationToken);
+        BackupStatus status = await session.Client.Maintenance.BackupsAsync(cancellationToken: cancellationToken);
         if (session.IsJson)
         {
             session.Print(Json.Line(status, ApiJson.Default.BackupStatus));

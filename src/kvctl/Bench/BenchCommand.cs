@@ -105,7 +105,8 @@ internal static class BenchCommand
         }
 
         options = options with { Endpoints = reachable };
-        if (options.Target == BenchTarget.RaftStore && (await session.Client.ClusterAsync(cancellationToken: cancellationToken)).Leader is null or "")
+        if (options.Target == BenchTarget.RaftStore
+            && (await session.Client.Maintenance.ClusterAsync(cancellationToken: cancellationToken)).Leader is null or "")
         {
             session.Note("bench: there is no leader, so every request would be refused; kvctl status shows which nodes are down");
             return ExitCode.Unavailable;
@@ -169,7 +170,7 @@ internal static class BenchCommand
     {
         try
         {
-            return (await session.Client.StatusAsync(endpoint, cancellationToken)).Version;
+            return (await session.Client.Maintenance.StatusAsync(endpoint, cancellationToken)).Version;
         }
         catch (RaftStoreException)
         {

@@ -25,7 +25,7 @@ internal sealed class ChaosNodes
         if (view.Cluster is null)
         {
             // No node returned the members. Repeat the request, so that it throws the error.
-            await session.Client.ClusterAsync(cancellationToken: cancellationToken);
+            await session.Client.Maintenance.ClusterAsync(cancellationToken: cancellationToken);
         }
 
         return Of(view.Rows.Where(row => row is { Name: not null, Member: not null })

@@ -70,7 +70,7 @@ internal static class CheckCommand
     private static async Task<int> RunAsync(Session session, CheckRunOptions options, CancellationToken cancellationToken)
     {
         RequireWritable(options.ReportPath);
-        ClusterStatus cluster = await session.Client.ClusterAsync(cancellationToken: cancellationToken);
+        ClusterStatus cluster = await session.Client.Maintenance.ClusterAsync(cancellationToken: cancellationToken);
         if (string.IsNullOrEmpty(cluster.Leader))
         {
             session.Note("check: there is no leader, so every request would be refused; kvctl status shows which nodes are down");

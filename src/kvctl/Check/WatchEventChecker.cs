@@ -102,8 +102,8 @@ internal sealed class WatchEventChecker(RaftStoreClient client, string prefix) :
 
                 foreach (KeyChange change in update.Changes)
                 {
-                    string? value = change.Kind == KeyChangeKind.Put ? Encoding.UTF8.GetString(change.Item.Value.Span) : null;
-                    string key = Encoding.UTF8.GetString(change.Item.Key.Span);
+                    string? value = change.Kind == KeyChangeKind.Put ? Encoding.UTF8.GetString(change.Entry.Value.Span) : null;
+                    string key = Encoding.UTF8.GetString(change.Entry.Key.Span);
                     if (!key.StartsWith(_ignoredPrefix, StringComparison.Ordinal))
                     {
                         _seen.Add((update.Revision, key), value);

@@ -24,7 +24,7 @@ internal static class CompactCommand
             long present;
             try
             {
-                present = await session.Client.CompactAsync(target, cancellationToken);
+                present = await session.Client.Maintenance.CompactAsync(target, cancellationToken);
             }
             catch (RaftStoreException e) when (e.Status == 410)
             {

@@ -73,11 +73,11 @@ internal static class DelCommand
             {
                 ListPage page = await session.Client.ListPageAsync(everything, new ListOptions { KeysOnly = true, PageSize = pageSize },
                     cancellationToken: cancellationToken);
-                bool isLast = page.Items.Count < 2 || (page.Cursor is null && pageSize == ListOptions.MaxPageSize);
+                bool isLast = page.Entries.Count < 2 || (page.Cursor is null && pageSize == ListOptions.MaxPageSize);
 
                 // Leave the page's last key for the next batch. Including it would require an exclusive range end that is one byte longer than the key, which
                 // could exceed the key size limit.
-                KeyRange batch = isLast ? everything : KeyRange.Between(page.Items[0].Key, page.Items[^1].Key);
+                KeyRange batch = isLast ? everything : KeyRange.Between(page.Entries[0].Key, page.Entries[^1].Key);
                 if (await TryDeleteAsync(session.Client, batch, cancellationToken) is not { } result)
                 {
                     // The page has more keys than the cluster allows in one deletion.

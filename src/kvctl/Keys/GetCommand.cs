@@ -66,7 +66,7 @@ internal static class GetCommand
         GetResult result;
         try
         {
-            result = await session.Client.GetAsync(Session.KeyBytes("key", key), options, cancellationToken);
+            result = await session.Client.ReadAsync(Session.KeyBytes("key", key), options, cancellationToken);
         }
         catch (RaftStoreException failure) when (failure.Status is null && options.MinRevision > 0 && !session.IsJson)
         {
@@ -82,7 +82,7 @@ internal static class GetCommand
             return ExitCode.Unavailable;
         }
 
-        if (result.Item is not { } item)
+        if (result.Entry is not { } item)
         {
             session.Note($"no such key{(options.Revision is { } revision ? $" at revision {revision}" : "")}: {Escaper.Line(key)}");
             return ExitCode.NotFound;
@@ -115,7 +115,7 @@ internal static class GetCommand
         return ExitCode.Ok;
     }
 
-    private static string Meta(GetResult result, KvItem item)
+    private static string Meta(GetResult result, StoreEntry item)
     {
         string staleness = result.Staleness is { } age
             ? string.Create(CultureInfo.InvariantCulture, $"staleness        at most {age.TotalMilliseconds:0} ms\n") : "";

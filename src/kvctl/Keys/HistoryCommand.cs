@@ -119,13 +119,13 @@ internal static class HistoryCommand
                 yield break;
             }
 
-            long made = result.Item?.ModRevision ?? result.DeletedRevision ?? 0;
+            long made = result.Entry?.ModRevision ?? result.DeletedRevision ?? 0;
             if (made == 0)
             {
                 yield break;
             }
 
-            yield return new HistoryEntry(result.Item, result.Item is null ? made : 0, Compacted: false);
+            yield return new HistoryEntry(result.Entry, result.Entry is null ? made : 0, Compacted: false);
             revision = made - 1;
         }
     }
@@ -135,7 +135,7 @@ internal static class HistoryCommand
     {
         try
         {
-            return await session.Client.GetAsync(key, new ReadOptions { Consistency = session.Consistency, Revision = revision }, cancellationToken);
+            return await session.Client.ReadAsync(key, new ReadOptions { Consistency = session.Consistency, Revision = revision }, cancellationToken);
         }
         catch (RaftStoreException e) when (e.Status == 410 && revision is not null)
         {
@@ -144,5 +144,5 @@ internal static class HistoryCommand
     }
 
     /// <summary>An entry of the history: a version, a deletion, or the compaction boundary.</summary>
-    private sealed record HistoryEntry(KvItem? Item, long DeletedRevision, bool Compacted);
+    private sealed record HistoryEntry(StoreEntry? Item, long DeletedRevision, bool Compacted);
 }

@@ -92,7 +92,7 @@ internal static class ListCommand
         await foreach (ListPage page in session.Client.ListPagesAsync(range, options, cancellationToken))
         {
             var text = new StringBuilder();
-            foreach (KvItem item in page.Items)
+            foreach (StoreEntry item in page.Entries)
             {
                 text.Append(Escaper.Line(item.Key.Span));
                 if (!options.KeysOnly)
@@ -124,7 +124,7 @@ internal static class ListCommand
                 isFirst = false;
             }
 
-            foreach (KvItem item in page.Items)
+            foreach (StoreEntry item in page.Entries)
             {
                 json.WriteStartObject();
                 Json.WriteItem(json, item, withValue: !options.KeysOnly);

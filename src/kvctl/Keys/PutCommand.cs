@@ -63,6 +63,11 @@ internal static class PutCommand
                 throw new UsageException("give either --ttl or --lease, not both: a lease has its own time to live");
             }
 
+            if (putOptions.IdempotencyKey is { } chosen && !Kv.Commands.IdempotentCommand.IsKey(chosen))
+            {
+                throw new UsageException("--idempotency-key must have 1 to 64 visible ASCII characters and no space");
+            }
+
             PutResult result = await session.Client.PutAsync(keyBytes, bytes, putOptions, cancellationToken);
             return Report(session, putOptions, result);
         });

@@ -25,7 +25,7 @@ internal static class TxnCommand
             byte[] transaction = path == "-" ? await InputFile.ReadAsync("the transaction", session.Io.Input, cancellationToken)
                 : await InputFile.ReadAsync("the transaction", "FILE", path, cancellationToken);
             CheckJson(path, transaction);
-            (bool succeeded, ReadOnlyMemory<byte> response) = await session.Client.TransactAsync(transaction, cancellationToken);
+            (bool succeeded, ReadOnlyMemory<byte> response) = await session.Client.CommitJsonAsync(transaction, cancellationToken);
             session.Print(Encoding.UTF8.GetString(response.Span) + "\n");
             return succeeded ? ExitCode.Ok : ExitCode.ConditionFailed;
         });

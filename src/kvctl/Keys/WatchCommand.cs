@@ -74,8 +74,8 @@ internal static class WatchCommand
         foreach (KeyChange change in update.Changes)
         {
             bool isPut = change.Kind == KeyChangeKind.Put;
-            text.Append(CultureInfo.InvariantCulture, $"{update.Revision}\t{Name(change.Kind)}\t{Escaper.Line(change.Item.Key.Span)}");
-            text.Append(isPut ? "\t" + Escaper.Line(change.Item.Value.Span) : "").Append('\n');
+            text.Append(CultureInfo.InvariantCulture, $"{update.Revision}\t{Name(change.Kind)}\t{Escaper.Line(change.Entry.Key.Span)}");
+            text.Append(isPut ? "\t" + Escaper.Line(change.Entry.Value.Span) : "").Append('\n');
         }
 
         return text.ToString();
@@ -90,7 +90,7 @@ internal static class WatchCommand
             json.WriteStartObject();
             json.WriteString("type", Name(change.Kind));
             json.WriteStartObject("item");
-            Json.WriteItem(json, change.Item, withValue: change.Kind == KeyChangeKind.Put);
+            Json.WriteItem(json, change.Entry, withValue: change.Kind == KeyChangeKind.Put);
             json.WriteEndObject();
             json.WriteEndObject();
         }

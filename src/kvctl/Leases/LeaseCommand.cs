@@ -32,7 +32,7 @@ internal static class LeaseCommand
         {
             TimeSpan lifetime = Durations.Parse("TTL", session.Parsed.GetValue(ttl)!, Durations.MaxTtlHours);
             long? wanted = session.Parsed.GetValue(id) is { } given ? CheckId("--id", given) : null;
-            Lease lease = await session.Client.Leases.GrantAsync(lifetime, wanted, cancellationToken);
+            LeaseStatus lease = await session.Client.Leases.GrantAsync(lifetime, wanted, cancellationToken);
             session.Print(session.IsJson ? ToJson(lease) : Text(lease.Id) + "\n");
             return ExitCode.Ok;
         });
@@ -95,7 +95,7 @@ internal static class LeaseCommand
         var command = new Command("list", "Lists all leases.");
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
-            IReadOnlyList<Lease> leases = await session.Client.Leases.ListAsync(cancellationToken);
+            IReadOnlyList<LeaseStatus> leases = await session.Client.Leases.ListAsync(cancellationToken);
             if (session.IsJson)
             {
                 session.Print(string.Concat(leases.Select(ToJson)));
@@ -146,7 +146,7 @@ internal static class LeaseCommand
         ? string.Create(CultureInfo.InvariantCulture, $"{duration.TotalSeconds:0.0}s")
         : string.Create(CultureInfo.InvariantCulture, $"{Math.Floor(duration.TotalSeconds):0}s");
 
-    private static string ToJson(Lease lease) => Json.Write(json =>
+    private static string ToJson(LeaseStatus lease) => Json.Write(json =>
     {
         json.WriteString("id", Text(lease.Id));
         json.WriteNumber("ttlMs", (long)lease.Ttl.TotalMilliseconds);

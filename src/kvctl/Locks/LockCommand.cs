@@ -9,9 +9,6 @@ namespace RaftStore.Kvctl.Locks;
 /// <summary><c>lock NAME [-- COMMAND]</c> and <c>elect NAME VALUE</c>.</summary>
 internal static class LockCommand
 {
-    /// <summary>Without --wait, the request is repeated after this time.</summary>
-    private static readonly TimeSpan MaxWaitPerRequest = TimeSpan.FromHours(24);
-
     /// <summary>After this time, the command prints what it is waiting for.</summary>
     private static readonly TimeSpan NoticeDelay = TimeSpan.FromSeconds(2);
 
@@ -38,7 +35,7 @@ internal static class LockCommand
         };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
-            await using HeldLock? held = await AcquireAsync(session, session.Parsed.GetValue(name)!, ttl, wait, cancellationToken);
+            await using ILockHandle? held = await AcquireAsync(session, session.Parsed.GetValue(name)!, ttl, wait, cancellationToken);
             return held is null ? NotHeld(session) : session.Parsed.GetValue(program) is [var file, .. var arguments]
                 ? await RunAsync(session, held, file, arguments, cancellationToken)
                 : await HoldAsync(session, held, $"{held.Fence}\n", cancellationToken);
@@ -63,7 +60,7 @@ internal static class LockCommand
             string election = session.Parsed.GetValue(name)!;
             byte[] key = Session.KeyBytes("key", election);
             byte[] bytes = Session.Utf8Bytes("value", session.Parsed.GetValue(value)!);
-            await using HeldLock? held = await AcquireAsync(session, election, ttl, wait, cancellationToken);
+            await using ILockHandle? held = await AcquireAsync(session, election, ttl, wait, cancellationToken);
             if (held is null)
             {
                 return NotHeld(session);
@@ -85,33 +82,32 @@ internal static class LockCommand
         },
         new Option<string?>("--wait") { Description = "Give up after this time, with exit code 1. Default: never.", HelpName = "TIME" });
 
-    private static async Task<HeldLock?> AcquireAsync(
+    private static async Task<ILockHandle?> AcquireAsync(
         Session session, string name, Option<string> ttl, Option<string?> wait, CancellationToken cancellationToken)
     {
         TimeSpan lifetime = Durations.Parse("--ttl", session.Parsed.GetValue(ttl)!);
         TimeSpan? limit = session.Parsed.GetValue(wait) is { } text ? (text is "0" or "0s" ? TimeSpan.Zero : Durations.Parse("--wait", text)) : null;
-        while (true)
+        if (name is "" or "." or "..")
         {
-            Task<HeldLock?> acquiring = session.Client.Locks.AcquireAsync(name, limit ?? MaxWaitPerRequest, lifetime, cancellationToken: cancellationToken);
-            if (await Task.WhenAny(acquiring, Task.Delay(NoticeDelay, cancellationToken)) != acquiring && !cancellationToken.IsCancellationRequested)
-            {
-                session.Note(await HasLeaderAsync(session, cancellationToken)
-                    ? $"another client holds '{name}'; waiting" : "the cluster has no leader; waiting for one (see kvctl status)");
-            }
-
-            HeldLock? held = await acquiring;
-            if (held is not null || limit is not null)
-            {
-                return held;
-            }
+            throw new UsageException($"'{name}' is not a valid name");
         }
+
+        Task<ILockHandle?> acquiring =
+            session.Client.Locks.TryAcquireAsync(name, limit ?? Timeout.InfiniteTimeSpan, new LockOptions { Ttl = lifetime }, cancellationToken);
+        if (await Task.WhenAny(acquiring, Task.Delay(NoticeDelay, cancellationToken)) != acquiring && !cancellationToken.IsCancellationRequested)
+        {
+            session.Note(await HasLeaderAsync(session, cancellationToken)
+                ? $"another client holds '{name}'; waiting" : "the cluster has no leader; waiting for one (see kvctl status)");
+        }
+
+        return await acquiring;
     }
 
     private static async Task<bool> HasLeaderAsync(Session session, CancellationToken cancellationToken)
     {
         try
         {
-            return (await session.Client.ClusterAsync(cancellationToken: cancellationToken)).Leader is { Length: > 0 };
+            return (await session.Client.Maintenance.ClusterAsync(cancellationToken: cancellationToken)).Leader is { Length: > 0 };
         }
         catch (RaftStoreException)
         {
@@ -125,7 +121,7 @@ internal static class LockCommand
         return ExitCode.NotFound;
     }
 
-    private static async Task<int> HoldAsync(Session session, HeldLock held, string text, CancellationToken cancellationToken)
+    private static async Task<int> HoldAsync(Session session, ILockHandle held, string text, CancellationToken cancellationToken)
     {
         session.Print(session.IsJson ? Json.Write(json =>
         {
@@ -137,7 +133,7 @@ internal static class LockCommand
         return cancellationToken.IsCancellationRequested ? ExitCode.Ok : Lost(session);
     }
 
-    private static async Task<int> RunAsync(Session session, HeldLock held, string file, string[] arguments, CancellationToken cancellationToken)
+    private static async Task<int> RunAsync(Session session, ILockHandle held, string file, string[] arguments, CancellationToken cancellationToken)
     {
         try
         {

@@ -115,7 +115,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
     {
         try
         {
-            long revision = await session.Client.BumpRevisionAsync(sourceRevision, cancellationToken);
+            long revision = await session.Client.Maintenance.BumpRevisionAsync(sourceRevision, cancellationToken);
             session.Note($"revisions continue from {revision}, and all earlier ones are compacted");
         }
         catch (Client.RaftStoreException refused) when (refused.Status is 403 or 404)

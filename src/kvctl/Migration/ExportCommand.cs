@@ -28,7 +28,8 @@ internal static class ExportCommand
             KeyRange range = KeyRange.Prefix(Session.KeyBytes("prefix", session.Parsed.GetValue(prefix)!));
             long keys = 0;
             long nextProgressMs = Environment.TickCount64 + ProgressPeriodMs;
-            await foreach (KvItem item in session.Client.ListAsync(range, new ListOptions { Consistency = session.Consistency }, cancellationToken))
+            IAsyncEnumerable<ListPage> pages = session.Client.ListPagesAsync(range, new ListOptions { Consistency = session.Consistency }, cancellationToken);
+            await foreach (StoreEntry item in pages.SelectMany(page => page.Entries))
             {
                 session.Io.Output.Write(Encoding.UTF8.GetBytes(Json.Write(json => Json.WritePair(json, item.Key.Span, item.Value.Span)) + "\n"));
                 keys++;

@@ -132,9 +132,9 @@ internal static class ImportCommand
         try
         {
             ListOptions one = new() { PageSize = 1, KeysOnly = true };
-            if ((await session.Client.ListPageAsync(KeyRange.All, one, cancellationToken: cancellationToken)).Items.Count == 0)
+            if ((await session.Client.ListPageAsync(KeyRange.All, one, cancellationToken: cancellationToken)).Entries.Count == 0)
             {
-                await session.Client.BumpRevisionAsync(aboveRevision: 0, cancellationToken);
+                await session.Client.Maintenance.BumpRevisionAsync(aboveRevision: 0, cancellationToken);
                 return;
             }
         }
@@ -156,13 +156,13 @@ internal static class ImportCommand
         }
         else if (count > 1)
         {
-            Transaction puts = new();
+            TxnBuilder puts = client.Txn();
             foreach ((byte[] key, byte[] value) in batch)
             {
-                puts.Success.Add(Operation.Put(key, value));
+                puts.Put(key, value);
             }
 
-            await client.TransactAsync(puts, cancellationToken);
+            await puts.CommitAsync(cancellationToken);
         }
 
         batch.Clear();

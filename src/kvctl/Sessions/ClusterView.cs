@@ -100,14 +100,8 @@ internal sealed class ClusterView
     /// <exception cref="RaftStoreException">Every node denies access or has an untrusted certificate.</exception>
     public static async Task<ClusterView> TakeAsync(Session session, CancellationToken cancellationToken)
     {
-        using var client = new RaftStoreClient(new RaftStoreClientOptions
-        {
-            Endpoints = session.Endpoints,
-            Tls = session.Tls,
-            Authorization = session.Authorization,
-            Timeout = session.Timeout < NodeTimeout ? session.Timeout : NodeTimeout,
-            UnreachableRounds = 1,
-        });
+        using RaftStoreClient client = session.Connect(options =>
+            (options.Timeout, options.UnreachableRounds) = (session.Timeout < NodeTimeout ? session.Timeout : NodeTimeout, 1));
         StatusResponse[] initial = await GetStatusesAsync(client, session.Endpoints, cancellationToken);
         if (initial.All(response => response.Status is null) && initial.Select(response => response.Failure).FirstOrDefault(IsRejection) is { } rejection)
         {
@@ -134,7 +128,7 @@ internal sealed class ClusterView
         {
             try
             {
-                return new StatusResponse(endpoint, await client.StatusAsync(endpoint, cancellationToken));
+                return new StatusResponse(endpoint, await client.Maintenance.StatusAsync(endpoint, cancellationToken));
             }
             catch (RaftStoreException failure)
             {
@@ -154,7 +148,7 @@ internal sealed class ClusterView
         {
             try
             {
-                return (await client.ClusterAsync(response.Endpoint, cancellationToken), response.Status!.Role == "leader");
+                return (await client.Maintenance.ClusterAsync(response.Endpoint, cancellationToken), response.Status!.Role == "leader");
             }
             catch (RaftStoreException)
             {

@@ -31,7 +31,7 @@ internal static class RequestErrors
             io.Error.WriteLine(Json.Write(json =>
             {
                 json.WriteString("error", failure.Message);
-                json.WriteString("outcome", failure.Outcome == Outcome.Unknown ? "unknown" : "not-applied");
+                json.WriteString("outcome", failure.MayHaveBeenApplied() ? "unknown" : "not-applied");
                 Json.WriteOptional(json, "status", failure.Status);
                 Json.WriteOptional(json, "type", failure.Type);
                 Json.WriteOptional(json, "detail", failure.Detail);
@@ -48,8 +48,8 @@ internal static class RequestErrors
 
     public static int CodeOf(RaftStoreException failure) => failure switch
     {
-        { Outcome: Outcome.Unknown } => ExitCode.Unknown,
-        { Type: RaftStoreException.WrongCluster } => ExitCode.Usage,
+        { Outcome: not WriteOutcome.NotApplied } => ExitCode.Unknown,
+        { Code: RaftStoreErrorCode.WrongCluster } => ExitCode.Usage,
         { IsDenied: true } => ExitCode.Denied,
         { Status: 409 or 412 } => ExitCode.ConditionFailed,
         { Status: 404, Type: null } => ExitCode.Unavailable,
@@ -60,7 +60,7 @@ internal static class RequestErrors
 
     private static string OutcomeOf(string command, RaftStoreException failure)
     {
-        if (failure.Outcome == Outcome.Unknown)
+        if (failure.MayHaveBeenApplied())
         {
             return $"outcome unknown: it may have been applied, so {HowToVerify(command)} before you repeat it. ";
         }
@@ -87,7 +87,7 @@ internal static class RequestErrors
     {
         if (failure is not { Status: >= 300, Detail: { Length: > 0 } detail })
         {
-            return failure.Message.TrimEnd('.') + ".";
+            return failure.Message.Replace("the option ClusterId", "--cluster-id", StringComparison.Ordinal).TrimEnd('.') + ".";
         }
 
         foreach ((string api, string kvctl) in Translations)
@@ -100,8 +100,8 @@ internal static class RequestErrors
 
     private static string Advice(RaftStoreException failure) => failure switch
     {
-        { Type: RaftStoreException.WrongCluster, Status: not null } => " Correct --endpoints or --cluster-id.",
-        { Type: RaftStoreException.WrongCluster } => " Correct --endpoints, or name the cluster with --cluster-id.",
+        { Code: RaftStoreErrorCode.WrongCluster, Status: not null } => " Correct --endpoints or --cluster-id.",
+        { Code: RaftStoreErrorCode.WrongCluster } => " Correct --endpoints, or name the cluster with --cluster-id.",
         _ when IsCertificateExpired(failure) => " " + RenewCertificate,
         { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } } =>
             failure.Message.Contains("NameMismatch", StringComparison.Ordinal)
@@ -109,7 +109,7 @@ internal static class RequestErrors
             : failure.Message.Contains("not trusted", StringComparison.Ordinal) ? " Give the cluster's CA certificate with --cacert." : "",
         { InnerException: HttpRequestException { HttpRequestError: HttpRequestError.ResponseEnded } } => " If the cluster uses TLS, use https://.",
         { Status: 401 } => " Use kvctl login NAME, or --user, --token-file or --cert.",
-        { Status: null, Outcome: Outcome.NotApplied } => " Is the cluster up, and are these its addresses (--endpoints)?",
+        { Status: null, Outcome: WriteOutcome.NotApplied } => " Is the cluster up, and are these its addresses (--endpoints)?",
         _ => "",
     };
 

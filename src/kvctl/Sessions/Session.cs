@@ -68,20 +68,45 @@ internal sealed class Session : IDisposable
     /// <summary>Whether the endpoints come from a saved context.</summary>
     public bool IsContext { get; }
 
-    public RaftStoreClient Client => _client ??= new RaftStoreClient(new RaftStoreClientOptions
+    public RaftStoreClient Client => _client ??= Connect(options =>
     {
-        Endpoints = Endpoints,
-        EndpointsAreGuesses = !HasExplicitEndpoints,
-        ClusterId = ClusterId,
-        Fence = Io.Environment(FenceVariable) is { Length: > 0 } fence
-            ? Fence.Parse(fence) ?? throw new UsageException($"{FenceVariable} must be NAME=TOKEN, not '{fence}'") : null,
-        Timeout = Timeout,
-        Tls = Tls,
-        Authorization = Authorization,
+        options.EndpointsAreGuesses = !HasExplicitEndpoints;
+        options.ClusterId = ClusterId;
+        options.Fence = Io.Environment(FenceVariable) is { Length: > 0 } fence
+            ? Fence.Parse(fence) ?? throw new UsageException($"{FenceVariable} must be NAME=TOKEN, not '{fence}'") : null;
     });
 
     /// <summary>Whether the command has begun to talk to the cluster.</summary>
     public bool HasClient => _client is not null;
+
+    /// <summary>Creates a client for a command line. It uses exactly the given endpoints, fails fast if nothing listens, and opens no session.</summary>
+    /// <exception cref="UsageException">The credentials are malformed.</exception>
+    public RaftStoreClient Connect(Action<RaftStoreClientOptions> configure)
+    {
+        string[]? login = Authorization is { Scheme: "Basic", Parameter: { } pair }
+            ? Encoding.UTF8.GetString(Convert.FromBase64String(pair)).Split(':', 2) : null;
+        RaftStoreClientOptions options = new()
+        {
+            Endpoints = [.. Endpoints],
+            DiscoverMembers = false,
+            ExactlyOnce = false,
+            UnreachableRounds = 4,
+            Timeout = Timeout,
+            Tls = Tls,
+            User = login?[0],
+            Password = login?[1],
+            Token = login is null ? Authorization?.Parameter : null,
+        };
+        configure(options);
+        try
+        {
+            return new RaftStoreClient(options);
+        }
+        catch (ArgumentException e)
+        {
+            throw new UsageException(e.Message);
+        }
+    }
 
     public void Dispose() => _client?.Dispose();
 

@@ -20,7 +20,7 @@ internal static class SnapshotSaveCommand
         try
         {
             await using FileStream target = new(temporary, FileMode.Open, FileAccess.Write, FileShare.ReadWrite | FileShare.Delete);
-            SnapshotResult received = await session.Client.SnapshotAsync(
+            SnapshotResult received = await session.Client.Maintenance.SnapshotAsync(
                 target, session.Consistency, new DownloadProgress(session, written), cancellationToken);
             await target.FlushAsync(cancellationToken);
             BackupFile backup = Publish(files, written, temporary, path, received);

@@ -2,7 +2,7 @@ using System.Buffers;
 using System.Text.Encodings.Web;
 using System.Text.Json.Serialization.Metadata;
 using System.Text.Unicode;
-using RaftStore.Contracts;
+using RaftStore.Client;
 
 namespace RaftStore.Kvctl.Terminal;
 
@@ -38,7 +38,7 @@ internal static class Json
     public static Utf8JsonWriter To(Stream stream) => new(stream, Options);
 
     /// <summary>The fields of an item, as in the API: plain strings if key and value are UTF-8, else base64.</summary>
-    public static void WriteItem(Utf8JsonWriter json, KvItem item, bool withValue = true)
+    public static void WriteItem(Utf8JsonWriter json, StoreEntry item, bool withValue = true)
     {
         WritePair(json, item.Key.Span, item.Value.Span, withValue);
         json.WriteNumber("createRevision", item.CreateRevision);

@@ -97,7 +97,7 @@ public sealed class FaultDriverTests : IDisposable
         };
         NodeConnection[] nodes = [.. endpoints.Select(
             (endpoint, i) => new NodeConnection(new CheckNode($"n{i + 1}", endpoint), clock, options.RequestTimeout))];
-        using RaftStoreClient client = new(new RaftStoreClientOptions { Endpoints = endpoints });
+        using RaftStoreClient client = new(new RaftStoreClientOptions { Endpoints = endpoints, DiscoverMembers = false, UnreachableRounds = 4 });
         FaultDriver driver = new(options, nodes, client, clock, log ?? TextWriter.Null);
         await driver.RunAsync(stop.Token).WaitAsync(TimeSpan.FromMinutes(3));
         Array.ForEach(nodes, node => node.Dispose());

@@ -18,8 +18,7 @@ public sealed class LockCommandTests
         Shell.Ran ran = await RunAsync(server, "lock", "my job", "--", "sh", "-c", script);
 
         Assert.Equal(code, ran.Code);
-        Assert.Equal(
-            ["POST /v1/locks/my%20job", "POST /v1/locks/my%20job", "DELETE /v1/leases/5"], server.Requests.Select(one => $"{one.Method} {one.Target}"));
+        Assert.Equal(["POST /v1/locks/my%20job", "DELETE /v1/leases/5"], server.Requests.Select(one => $"{one.Method} {one.Target}"));
     }
 
     [Fact]

@@ -2,24 +2,52 @@ namespace RaftStore.Client.Tests.Fakes;
 
 internal static class Clients
 {
+    /// <summary>A client that sends only what a test asks for, as kvctl's does: no session and no discovery.</summary>
+    public static RaftStoreClient Plain(RaftStoreClientOptions options)
+    {
+        (options.ExactlyOnce, options.DiscoverMembers, options.UnreachableRounds) = (false, false, 4);
+        return new RaftStoreClient(options);
+    }
+
+    /// <summary>A client with sessions and generous limits.</summary>
+    public static RaftStoreClient Default(Uri[] endpoints, Action<RaftStoreClientOptions>? configure = null)
+    {
+        RaftStoreClientOptions options = new()
+        {
+            Endpoints = endpoints,
+            ClusterId = "c1",
+            DiscoverMembers = false,
+            Timeout = TimeSpan.FromMinutes(5),
+            AttemptTimeout = TimeSpan.FromMinutes(5),
+            ConnectTimeout = TimeSpan.FromSeconds(30),
+            RetryDelay = TimeSpan.FromMilliseconds(1),
+        };
+        configure?.Invoke(options);
+        return new RaftStoreClient(options);
+    }
+
+    /// <summary>Completes when a token is cancelled.</summary>
+    public static Task CancelledAsync(CancellationToken token) =>
+        Eventually.HoldsAsync("it is cancelled", () => Task.FromResult(token.IsCancellationRequested));
+
     /// <summary>A client with generous limits, so that no test depends on a quick machine.</summary>
-    public static RaftStoreClient Patient(params Uri[] endpoints) => new(new RaftStoreClientOptions
+    public static RaftStoreClient Patient(params Uri[] endpoints) => Plain(new RaftStoreClientOptions
     {
         Endpoints = endpoints,
         ClusterId = "c1",
         Timeout = TimeSpan.FromSeconds(30),
-        HedgingDelay = TimeSpan.FromSeconds(30),
+        AttemptTimeout = TimeSpan.FromSeconds(30),
         ConnectTimeout = TimeSpan.FromSeconds(30),
         RetryDelay = TimeSpan.FromMilliseconds(1),
     });
 
     /// <summary>A client that gives up soon, for tests of timeouts.</summary>
-    public static RaftStoreClient Hasty(TimeSpan timeout, params Uri[] endpoints) => new(new RaftStoreClientOptions
+    public static RaftStoreClient Hasty(TimeSpan timeout, params Uri[] endpoints) => Plain(new RaftStoreClientOptions
     {
         Endpoints = endpoints,
         ClusterId = "c1",
         Timeout = timeout,
-        HedgingDelay = timeout / 3,
+        AttemptTimeout = timeout / 3,
         ConnectTimeout = TimeSpan.FromSeconds(30),
         RetryDelay = TimeSpan.FromMilliseconds(1),
     });

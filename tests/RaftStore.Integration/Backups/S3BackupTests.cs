@@ -86,9 +86,9 @@ public sealed class S3BackupTests : IDisposable
         await cluster.HoldsAsync("the backup is verified", async () =>
         {
             peakBytes = Math.Max(peakBytes, await ResidentBytesAsync());
-            return (await client.BackupsAsync()).Backups.Count > 0;
+            return (await client.Maintenance.BackupsAsync()).Backups.Count > 0;
         });
-        long backupBytes = (await client.BackupsAsync()).Backups[0].Bytes;
+        long backupBytes = (await client.Maintenance.BackupsAsync()).Backups[0].Bytes;
         s3.Signal(Signals.Stop);
         long last = await PutManyAsync(client, "changes/", count: 100_000);
         s3.Signal(Signals.Continue);
@@ -111,7 +111,7 @@ public sealed class S3BackupTests : IDisposable
         Assert.Equal(expected, await DigestAsync(again));
         Assert.InRange(peakBytes - idleBytes, long.MinValue, backupBytes / 3);
 
-        async Task<long> ResidentBytesAsync() => (await client.StatusAsync(new Uri(node.ClientAddress))).Memory!.UsedBytes;
+        async Task<long> ResidentBytesAsync() => (await client.Maintenance.StatusAsync(new Uri(node.ClientAddress))).Memory!.UsedBytes;
     }
 
     [Theory]
@@ -124,7 +124,7 @@ public sealed class S3BackupTests : IDisposable
         using TestCluster cluster = await TestCluster.StartAsync(1, Flags(s3));
         using RaftStoreClient client = Connect(cluster.Nodes);
         await StatusAsync(cluster, client, status => status.Backups.Count > 0);
-        string id = (await client.ClusterAsync()).ClusterId!;
+        string id = (await client.Maintenance.ClusterAsync()).ClusterId!;
         await s3.CreateAsync($"prod/east/{id}/changes/0000000000000001-20200101T00000[0-1].[000-599]Z-after-1.changes");
         Assert.InRange(await CountChangesAsync(), 1200, 1210);
 
@@ -263,9 +263,9 @@ public sealed class S3BackupTests : IDisposable
     {
         await Parallel.ForEachAsync(Enumerable.Range(0, count).Chunk(100), new ParallelOptions { MaxDegreeOfParallelism = 8 }, async (numbers, token) =>
         {
-            Transaction puts = new();
-            Array.ForEach(numbers, i => puts.Success.Add(Operation.Put(Encoding.UTF8.GetBytes($"{prefix}{i}"), RandomNumberGenerator.GetBytes(256))));
-            await client.TransactAsync(puts, token);
+            TxnBuilder puts = client.Txn();
+            Array.ForEach(numbers, i => puts.Put($"{prefix}{i}", RandomNumberGenerator.GetBytes(256)));
+            await puts.CommitAsync(token);
         });
         return (await client.ListPageAsync(KeyRange.All, new ListOptions { Limit = 1 })).Revision;
     }
@@ -284,11 +284,11 @@ public sealed class S3BackupTests : IDisposable
             });
         }
 
-        TestContext.Current.TestOutputHelper!.WriteLine((await client.BackupsAsync()).LastError ?? "");
+        TestContext.Current.TestOutputHelper!.WriteLine((await client.Maintenance.BackupsAsync()).LastError ?? "");
         return last;
     }
 
-    private static IAsyncEnumerable<string> Items(RaftStoreClient client) => client.ListAsync(KeyRange.All)
+    private static IAsyncEnumerable<string> Items(RaftStoreClient client) => client.ListPagesAsync(KeyRange.All).SelectMany(page => page.Entries)
         .Select(item => $"{Convert.ToHexString(item.Key.Span)} {Convert.ToHexString(SHA256.HashData(item.Value.Span))} "
             + $"{item.CreateRevision} {item.ModRevision} {item.Version} {item.Lease}");
 
@@ -308,7 +308,8 @@ public sealed class S3BackupTests : IDisposable
     {
         foreach (TestNode node in cluster.Nodes.Where(node => node.IsRunning))
         {
-            await cluster.HoldsAsync($"{node.Name} reports the backups", async () => holds(await client.BackupsAsync(new Uri(node.ClientAddress))));
+            await cluster.HoldsAsync($"{node.Name} reports the backups",
+                async () => holds(await client.Maintenance.BackupsAsync(new Uri(node.ClientAddress))));
         }
     }
 

@@ -38,6 +38,24 @@ public sealed class LockApiTests(OneNode node)
     }
 
     [Fact]
+    public async Task Lock_DetachedClaim_KeepsItsPlaceWithoutARequestAndGetsItsTurn()
+    {
+        string target = "/v1/locks/" + OneNode.Key();
+        JsonNode first = await OkAsync(PostAsync(target, """{"ttl":"60s","detached":true}"""));
+        await ProblemAssert.IsAsync(ProblemType.LockHeld, await PostAsync(target, """{"wait":"0s","detached":true}"""));
+        using HttpResponseMessage queued = await PostAsync(target, """{"ttl":"60s","owner":"me","detached":true}""");
+        string turn = $"{target}?lease={JsonNode.Parse(await queued.Content.ReadAsStringAsync())!["lease"]}";
+        using HttpResponseMessage early = await node.Client.GetAsync(turn + "&wait=10ms");
+        Assert.Equal((HttpStatusCode.Accepted, HttpStatusCode.Accepted), (queued.StatusCode, early.StatusCode));
+        await ProblemAssert.IsAsync(ProblemType.InvalidParameter, await node.Client.GetAsync(turn + "&wait=11m"));
+
+        Task<HttpResponseMessage> waiting = node.Client.GetAsync(turn + "&wait=60s");
+        await OkAsync(node.SendAsync(HttpMethod.Delete, $"/v1/leases/{first["lease"]}"));
+
+        Assert.True((long)(await OkAsync(waiting))["token"]! > (long)first["token"]!);
+    }
+
+    [Fact]
     public async Task Lock_WaitingClientLeaves_LeavesTheQueue()
     {
         string target = "/v1/locks/" + OneNode.Key();

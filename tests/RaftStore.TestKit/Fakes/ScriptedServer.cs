@@ -33,6 +33,10 @@ public sealed class ScriptedServer : IDisposable
     /// <summary>If set, the response to <c>GET /v1/cluster</c>: the script is not asked, and the request is not recorded.</summary>
     public string? Cluster { get; init; }
 
+    /// <summary>The response to the client's probe, <c>GET /livez</c>. The script is not asked, and the request is not recorded.</summary>
+    public Reply Probe { get; set; } = Reply.Empty(200);
+
+    /// <summary>How many connections have carried a recorded request.</summary>
     public int Connections => Volatile.Read(ref _connections);
 
     public IReadOnlyList<ScriptedRequest> Requests
@@ -69,7 +73,6 @@ public sealed class ScriptedServer : IDisposable
                 return;
             }
 
-            Interlocked.Increment(ref _connections);
             _ = Task.Run(() => ServeAsync(socket));
         }
     }
@@ -79,6 +82,7 @@ public sealed class ScriptedServer : IDisposable
         using Socket owned = socket;
         var received = new List<byte>();
         byte[] buffer = new byte[65536];
+        bool isCounted = false;
         try
         {
             while (true)
@@ -95,7 +99,14 @@ public sealed class ScriptedServer : IDisposable
                     received.AddRange(buffer.AsSpan(0, count));
                 }
 
-                Reply reply = Cluster is not null && request.Target == "/v1/cluster" ? Reply.Json(200, Cluster) : _script(request, Note(request));
+                Reply? reply = BuiltIn(request);
+                if (reply is null && !isCounted)
+                {
+                    isCounted = true;
+                    Interlocked.Increment(ref _connections);
+                }
+
+                reply ??= _script(request, Note(request));
                 await socket.SendAsync(reply.Bytes, _stop.Token);
                 while (reply.ThenHang && await socket.ReceiveAsync(buffer, _stop.Token) > 0)
                 {
@@ -113,6 +124,15 @@ public sealed class ScriptedServer : IDisposable
             // The client went away, or the test is over.
         }
     }
+
+    private Reply? BuiltIn(ScriptedRequest request) => request switch
+    {
+        // Like a proxy that speaks only HTTP/1.1, refuse the preface of HTTP/2.
+        { Method: "PRI" } => Reply.Empty(400) with { ThenClose = true },
+        { Target: "/livez" } => Probe,
+        { Target: "/v1/cluster" } when Cluster is not null => Reply.Json(200, Cluster),
+        _ => null,
+    };
 
     private int Note(ScriptedRequest request)
     {

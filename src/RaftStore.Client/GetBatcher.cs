@@ -1,0 +1,143 @@
+namespace RaftStore.Client;
+
+/// <summary>Combines concurrent linearizable gets. While a few are in flight, further gets queue up, and then share one read-only transaction. That is sent
+/// after each of them began, so each stays linearizable. No get waits for a timer. If a batch fails for any reason, its gets are sent one by one, so each
+/// has its own error.</summary>
+/// <remarks>Thread-safe.</remarks>
+/// <param name="send">Sends one get, with a time limit.</param>
+internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Func<StoreBytes, TimeSpan, CancellationToken, Task<StoreEntry?>> send)
+{
+    /// <summary>Up to this many concurrent gets are sent at once, one by one.</summary>
+    private const int MaxInFlight = 4;
+
+    /// <summary>The server's limit of operations in a transaction.</summary>
+    private const int MaxKeys = 128;
+
+    /// <summary>Longer keys and values gain nothing from sharing a request, and would delay the others.</summary>
+    private const int MaxItemBytes = 8 << 10;
+
+    /// <summary>How long gets are not combined after a long value or a failed batch.</summary>
+    private static readonly TimeSpan PauseTime = TimeSpan.FromSeconds(5);
+
+    private readonly object _gate = new();
+    private List<Waiter> _queue = [];
+    private int _inFlight;
+    private TimeSpan _sentAt;
+    private TimeSpan _pausedUntil;
+
+    public async Task<StoreEntry?> GetAsync(StoreBytes key, CancellationToken caller)
+    {
+        TimeSpan startedAt = context.Now;
+        if (Enter(key, startedAt, out bool hasSlot) is { } waiter)
+        {
+            await ((Task)waiter.Task.WaitAsync(caller)).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            if (waiter.Task is { IsCompletedSuccessfully: true, Result: true })
+            {
+                return waiter.Entry;
+            }
+        }
+
+        StoreEntry? entry = null;
+        try
+        {
+            return entry = await send(key, ClientContext.Max(Left(startedAt), AttemptMonitor.Tick), caller).ConfigureAwait(false);
+        }
+        finally
+        {
+            if (hasSlot && Leave(pauses: entry?.Value.Length > MaxItemBytes) is { } batch)
+            {
+                _ = SendAsync(batch);
+            }
+        }
+    }
+
+    private TimeSpan Left(TimeSpan startedAt) => context.Options.Timeout - (context.Now - startedAt);
+
+    /// <returns>Null if the get is sent by itself.</returns>
+    private Waiter? Enter(StoreBytes key, TimeSpan now, out bool hasSlot)
+    {
+        lock (_gate)
+        {
+            hasSlot = _inFlight < MaxInFlight;
+            if (hasSlot)
+            {
+                (_inFlight, _sentAt) = (_inFlight + 1, now);
+                return null;
+            }
+
+            // Nothing queues behind stalled requests.
+            if (key.Length is 0 or > MaxItemBytes || _queue.Count == MaxKeys || now < _pausedUntil || now - _sentAt > AttemptMonitor.StallTime)
+            {
+                return null;
+            }
+
+            _queue.Add(new Waiter(key, now));
+            return _queue[^1];
+        }
+    }
+
+    /// <summary>Passes a slot to the queued gets, or frees it.</summary>
+    /// <returns>The gets to send now; null if there are none.</returns>
+    private List<Waiter>? Leave(bool pauses)
+    {
+        lock (_gate)
+        {
+            _pausedUntil = pauses ? context.Now + PauseTime : _pausedUntil;
+            if (_queue.Count == 0)
+            {
+                _inFlight--;
+                return null;
+            }
+
+            List<Waiter> batch = _queue;
+            (_queue, _sentAt) = ([], context.Now);
+            return batch;
+        }
+    }
+
+    private async Task SendAsync(List<Waiter>? batch)
+    {
+        while (batch is not null)
+        {
+            bool isRead = await TryReadAsync(batch).ConfigureAwait(false);
+            batch.ForEach(waiter => waiter.SetResult(isRead));
+            batch = Leave(pauses: !isRead || batch.Exists(waiter => waiter.Entry?.Value.Length > MaxItemBytes));
+        }
+    }
+
+    private async Task<bool> TryReadAsync(List<Waiter> batch)
+    {
+        try
+        {
+            TransactionRequest gets = new(Success: [.. batch.Select(waiter => new TransactionOperation(Get: new GetOperation { Key = waiter.Key.Memory }))]);
+            ApiRequest request = new ApiRequest { Operation = "get-batch", Method = HttpMethod.Post, Target = "/v1/txn", PrefersLeader = true }
+                .WithJson(gets, ApiJson.Default.TransactionRequest);
+
+            // Half of the time remains for sending the gets one by one.
+            TimeSpan timeout = Left(batch[0].StartedAt) / 2;
+            ApiResponse response = await runner.RunAsync(request with { IsBackground = true }, timeout, CancellationToken.None).ConfigureAwait(false);
+            IReadOnlyList<OperationResponse> results = response.Read(ApiJson.Default.TransactionResponse).Responses;
+            for (int i = 0; i < batch.Count; i++)
+            {
+                batch[i].Entry = results[i].Get!.Items is [var item] ? StoreEntry.Of(item) : null;
+            }
+
+            return true;
+        }
+        catch (Exception e)
+        {
+            ClientLog.BackgroundFailed(context.Log, "get-batch", e);
+            return false;
+        }
+    }
+
+    /// <summary>A queued get. Its task says whether <see cref="Entry"/> was read.</summary>
+    private sealed class Waiter(StoreBytes key, TimeSpan startedAt) : TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously)
+    {
+        public StoreBytes Key => key;
+
+        public TimeSpan StartedAt => startedAt;
+
+        public StoreEntry? Entry { get; set; }
+    }
+}
