@@ -70,7 +70,7 @@ internal sealed class RandomSteps(Topic topic, int seed)
         return _random.Next(36) switch
         {
             < 3 => One(Step.Of("kv/range", Range()), Step.Of("kv/put", Put(mayKeep: false)), Watch(), LeaseStep()) with { User = One(null, Session.Forger) },
-            < 18 => KeyStep() with { User = Sender() },
+            < 18 => FromAnybody(KeyStep()),
             18 => Step.Of("auth/user/add", new { name, password = "first" }, admin),
             19 => Step.Of("auth/user/delete", new { name }, admin),
             20 => Step.Of("auth/user/changepw", new { name = One(Users[..^1]), password = "second" }, "root"),
@@ -86,6 +86,9 @@ internal sealed class RandomSteps(Topic topic, int seed)
             _ => Step.Of(One("auth/enable", "auth/enable", "auth/disable"), user: admin),
         };
     }
+
+    /// <summary>Only root renews leases, because a forbidden renewal is one of the listed differences.</summary>
+    private Step FromAnybody(Step step) => step with { User = step.Path == "lease/keepalive" ? "root" : Sender() };
 
     private Step QueueStep()
     {
