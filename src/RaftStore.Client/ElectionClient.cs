@@ -45,7 +45,7 @@ internal sealed class ElectionClient(IRaftStoreClient client) : IElectionClient
         }
     }
 
-    private sealed class Leadership(IRaftStoreClient client, ILockHandle held) : ILeadership
+    private sealed class Leadership(IRaftStoreClient client, ILockHandle held) : ILeadership, IAbandonable
     {
         public Fence Fence => held.Fence;
 
@@ -57,6 +57,8 @@ internal sealed class ElectionClient(IRaftStoreClient client) : IElectionClient
             client.PutAsync(Fence.Lock, value, new PutOptions { Lease = Lease, Fence = Fence }, cancellationToken);
 
         public Task ResignAsync() => DisposeAsync().AsTask();
+
+        public void Abandon() => (held as IAbandonable)?.Abandon();
 
         public ValueTask DisposeAsync() => held.DisposeAsync();
     }

@@ -3,7 +3,7 @@ namespace RaftStore.Client;
 /// <summary>A lease that this process renews: a plain lease, or a claim on a lock. It can be lost only after <see cref="TryActivateAsync"/>. Before that,
 /// nobody relies on it, and only the server decides when it has ended.</summary>
 /// <remarks>Thread-safe. The TTL is counted from when a renewal was sent, because the server cannot have applied the renewal earlier.</remarks>
-internal sealed class HeldLease : ILeaseHandle
+internal sealed class HeldLease : ILeaseHandle, IAbandonable
 {
     /// <summary>A lease is lost this fraction of its TTL before it could expire. The margin covers clock drift, and gives the holder time to stop.</summary>
     private const double Margin = 0.05;
@@ -29,6 +29,7 @@ internal sealed class HeldLease : ILeaseHandle
     private bool _isActive;
     private bool _isRenewing;
     private bool _hasEnded;
+    private volatile bool _isAbandoned;
 
     /// <param name="sentAt">When the request that created the lease was first sent.</param>
     public HeldLease(ClientContext context, RequestRunner runner, LeaseKeeper keeper, long id, TimeSpan ttl, TimeSpan sentAt)
@@ -108,6 +109,14 @@ internal sealed class HeldLease : ILeaseHandle
     /// <summary>Cancels <see cref="Lost"/>, and then revokes the lease. If no node responds soon, the revocation continues in the background.</summary>
     public async ValueTask DisposeAsync() => await _release.Value.WaitAsync(LeaseKeeper.ReleaseTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
+    public void Abandon()
+    {
+        _isAbandoned = true;
+        TryEnd(out _);
+        _ = CancelLostAsync();
+        _keeper.Remove(this);
+    }
+
     private bool TryEnd(out bool wasActive)
     {
         lock (_gate)
@@ -121,6 +130,11 @@ internal sealed class HeldLease : ILeaseHandle
 
     private async Task ReleaseAsync()
     {
+        if (_isAbandoned)
+        {
+            return;
+        }
+
         TryEnd(out _);
         await CancelLostAsync().WaitAsync(CallbackTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         try

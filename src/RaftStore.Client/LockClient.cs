@@ -111,13 +111,15 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
         }
     }
 
-    private sealed class HeldLock(Fence fence, HeldLease lease) : ILockHandle
+    private sealed class HeldLock(Fence fence, HeldLease lease) : ILockHandle, IAbandonable
     {
         public Fence Fence => fence;
 
         public long Lease => lease.Id;
 
         public CancellationToken Lost => lease.Lost;
+
+        public void Abandon() => lease.Abandon();
 
         public ValueTask DisposeAsync() => lease.DisposeAsync();
     }

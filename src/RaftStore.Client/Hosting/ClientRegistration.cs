@@ -1,0 +1,81 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+using OpenTelemetry.Metrics;
+using OpenTelemetry.Trace;
+
+namespace RaftStore.Client.Hosting;
+
+/// <summary>One client in a service collection. Its options are the named options of its key, and this object validates them at startup.</summary>
+/// <param name="Key">The service key; null for the default client.</param>
+/// <param name="ConnectionName">The name in the configuration; null if the options come from code.</param>
+internal sealed record ClientRegistration(string? Key, string? ConnectionName) : IValidateOptions<RaftStoreClientOptions>
+{
+    private string OptionsName => Key ?? Options.DefaultName;
+
+    /// <summary>Finds the client of a key; null means the default client.</summary>
+    public static IRaftStoreClient Resolve(IServiceProvider services, object? key) =>
+        (key is null ? services.GetService<IRaftStoreClient>() : services.GetKeyedService<IRaftStoreClient>(key)) ?? throw new InvalidOperationException(
+            key is null ? "No RaftStore client is registered. Call AddRaftStoreClient."
+                : $"No RaftStore client has the key '{key}'. Call AddKeyedRaftStoreClient.");
+
+    public void AddTo(IServiceCollection services, RaftStoreClientSettings settings, Action<RaftStoreClientOptions> configure)
+    {
+        // Otherwise the options of both would be merged, and one cluster would get the other's password.
+        if (services.Any(service => !service.IsKeyedService && service.ImplementationInstance is ClientRegistration other && other.Key == Key))
+        {
+            throw new InvalidOperationException(
+                $"The RaftStore client{(Key is null ? "" : $" '{Key}'")} is registered twice. Give each further client a key with AddKeyedRaftStoreClient.");
+        }
+
+        if (settings.HealthCheckTimeout <= TimeSpan.Zero || settings.HealthCheckTimeout > RaftStoreClientOptions.MaxTime)
+        {
+            throw new OptionsValidationException(OptionsName, typeof(RaftStoreClientSettings), ["HealthCheckTimeout must be above 0, up to 24 days."]);
+        }
+
+        services.AddSingleton<IValidateOptions<RaftStoreClientOptions>>(this);
+        services.AddOptions<RaftStoreClientOptions>(OptionsName).ValidateOnStart().Configure<IServiceProvider>((options, provider) =>
+        {
+            options.LoggerFactory ??= provider.GetService<ILoggerFactory>();
+            options.TimeProvider = provider.GetService<TimeProvider>() ?? options.TimeProvider;
+            configure(options);
+        });
+        services.TryAddKeyedSingleton(Key, (provider, _) => new RaftStoreClient(OptionsOf(provider)));
+        services.TryAddKeyedSingleton<IRaftStoreClient>(Key, (provider, _) => provider.GetRequiredKeyedService<RaftStoreClient>(Key));
+        if (!settings.DisableHealthChecks)
+        {
+            services.AddHealthChecks().Add(new HealthCheckRegistration(
+                Key is null ? "raftstore" : $"raftstore_{Key}",
+                provider => new RaftStoreHealthCheck(Resolve(provider, Key), settings.HealthCheckTimeout, OptionsOf(provider).TimeProvider),
+                failureStatus: null,
+                tags: null));
+        }
+
+        // These take effect only if the application adds the OpenTelemetry SDK.
+        if (!settings.DisableTracing)
+        {
+            services.ConfigureOpenTelemetryTracerProvider(tracing => tracing.AddSource(RaftStoreTelemetry.Name));
+        }
+
+        if (!settings.DisableMetrics)
+        {
+            services.ConfigureOpenTelemetryMeterProvider(metrics => metrics.AddMeter(RaftStoreTelemetry.Name));
+        }
+    }
+
+    public ValidateOptionsResult Validate(string? name, RaftStoreClientOptions options)
+    {
+        if (name != OptionsName)
+        {
+            return ValidateOptionsResult.Skip;
+        }
+
+        ClientSection.Validate(options, ConnectionName);
+        return ValidateOptionsResult.Success;
+    }
+
+    private RaftStoreClientOptions OptionsOf(IServiceProvider provider) =>
+        provider.GetRequiredService<IOptionsMonitor<RaftStoreClientOptions>>().Get(OptionsName);
+}

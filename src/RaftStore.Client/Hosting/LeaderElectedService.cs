@@ -1,0 +1,166 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+
+namespace RaftStore.Client.Hosting;
+
+/// <summary>Campaigns, and runs a new instance of the application's service in each term. It never resigns or campaigns while that service may run.</summary>
+internal sealed class LeaderElectedService(
+    string name, LeaderElectionOptions options, IServiceProvider services, Func<IServiceProvider, IHostedService> createService) : BackgroundService
+{
+    /// <summary>How often a service that does not stop is logged.</summary>
+    private static readonly TimeSpan OverdueInterval = TimeSpan.FromSeconds(5);
+
+    // The client is created before this service, so the container disposes of it afterwards.
+    private readonly IRaftStoreClient _client = ClientRegistration.Resolve(services, options.ClientKey);
+    private readonly ILogger _log = services.GetRequiredService<ILogger<LeaderElectedService>>();
+    private readonly TimeProvider _time = services.GetService<TimeProvider>() ?? TimeProvider.System;
+
+    /// <summary>Cancelled when the host no longer waits. Not disposed of, because a term may outlast this object.</summary>
+    private readonly CancellationTokenSource _hostGaveUp = new();
+
+    /// <summary>The leadership, while the application's service may run.</summary>
+    private ILeadership? _active;
+
+    public override async Task StopAsync(CancellationToken cancellationToken)
+    {
+        await base.StopAsync(cancellationToken).ConfigureAwait(false);
+        GiveUp();
+    }
+
+    public override void Dispose()
+    {
+        base.Dispose();
+        GiveUp();
+    }
+
+    protected override async Task ExecuteAsync(CancellationToken stoppingToken)
+    {
+        LockOptions campaign = new() { Ttl = options.Ttl, Owner = options.Identity };
+        while (!stoppingToken.IsCancellationRequested)
+        {
+            bool hasFailed = true;
+            try
+            {
+                ILeadership leadership = await _client.Elections.CampaignAsync(name, options.Identity, campaign, stoppingToken).ConfigureAwait(false);
+                await using (leadership.ConfigureAwait(false))
+                {
+                    hasFailed = !await LeadAsync(leadership, stoppingToken).ConfigureAwait(false);
+                }
+            }
+            catch (Exception e)
+            {
+                if (!stoppingToken.IsCancellationRequested)
+                {
+                    LeaderLog.CampaignFailed(_log, name, e);
+                }
+            }
+
+            await Task.Delay(hasFailed ? options.RetryDelay : TimeSpan.Zero, _time, stoppingToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    /// <summary>Runs one term. Returns only when the service has stopped and is disposed of.</summary>
+    /// <returns>False if the service failed.</returns>
+    private async Task<bool> LeadAsync(ILeadership leadership, CancellationToken shutdown)
+    {
+        LeaderLog.Elected(_log, name, leadership.Fence.Token);
+        using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(leadership.Lost, shutdown);
+
+        // A BackgroundService links its stopping token to the token of StartAsync. So a loss cancels it directly, without waiting for this method.
+        using CancellationTokenSource abort = CancellationTokenSource.CreateLinkedTokenSource(leadership.Lost);
+        using ITimer overdue = _time.CreateTimer(_ => LeaderLog.StopOverdue(_log, name), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+        using CancellationTokenRegistration arming = ended.Token.Register(() => overdue.Change(OverdueInterval, OverdueInterval));
+        AsyncServiceScope scope = services.CreateAsyncScope();
+        IHostedService? service = null;
+        Exception? failure = null;
+        Interlocked.Exchange(ref _active, leadership);
+
+        await StepAsync(async () =>
+        {
+            shutdown.ThrowIfCancellationRequested();
+            leadership.Lost.ThrowIfCancellationRequested();
+            scope.ServiceProvider.GetRequiredService<LeaderTerm>().Begin(leadership);
+            service = createService(scope.ServiceProvider);
+            using (shutdown.Register(abort.Cancel))
+            {
+                await StartServiceAsync(service, abort.Token).ConfigureAwait(false);
+            }
+
+            await WaitForEndAsync(service, ended.Token).ConfigureAwait(false);
+        }).ConfigureAwait(false);
+
+        if (leadership.Lost.IsCancellationRequested && !shutdown.IsCancellationRequested)
+        {
+            LeaderLog.Lost(_log, name);
+        }
+
+        await StepAsync(ended.CancelAsync).ConfigureAwait(false);
+        await StepAsync(() => (service as IHostedLifecycleService)?.StoppingAsync(_hostGaveUp.Token)).ConfigureAwait(false);
+        await StepAsync(() => service?.StopAsync(_hostGaveUp.Token)).ConfigureAwait(false);
+        await StepAsync(abort.CancelAsync).ConfigureAwait(false);
+        await StepAsync(() => (service as BackgroundService)?.ExecuteTask).ConfigureAwait(false);
+        await StepAsync(() => (service as IHostedLifecycleService)?.StoppedAsync(_hostGaveUp.Token)).ConfigureAwait(false);
+        await StepAsync(() => scope.DisposeAsync().AsTask()).ConfigureAwait(false);
+        Interlocked.Exchange(ref _active, null);
+        LeaderLog.TermEnded(_log, name);
+        return failure is null;
+
+        // The linked token may be cancelled a moment after its sources.
+        bool IsOver() => ended.IsCancellationRequested || shutdown.IsCancellationRequested || leadership.Lost.IsCancellationRequested;
+
+        // A failed step does not skip the later ones. Each runs on the thread pool, so the application's code never blocks the thread that signals a loss.
+        async Task StepAsync(Func<Task?> step)
+        {
+            try
+            {
+                await Task.Run(() => step() ?? Task.CompletedTask, CancellationToken.None).ConfigureAwait(false);
+            }
+            catch (OperationCanceledException) when (IsOver())
+            {
+                // This is how a service normally stops.
+            }
+            catch (Exception e)
+            {
+                if (e != failure)
+                {
+                    LeaderLog.ServiceFailed(_log, name, failure = e);
+                }
+            }
+        }
+    }
+
+    private static async Task StartServiceAsync(IHostedService service, CancellationToken abort)
+    {
+        await ((service as IHostedLifecycleService)?.StartingAsync(abort) ?? Task.CompletedTask).ConfigureAwait(false);
+        abort.ThrowIfCancellationRequested();
+        await service.StartAsync(abort).ConfigureAwait(false);
+        await ((service as IHostedLifecycleService)?.StartedAsync(abort) ?? Task.CompletedTask).ConfigureAwait(false);
+    }
+
+    private async Task WaitForEndAsync(IHostedService service, CancellationToken ended)
+    {
+        if (service is BackgroundService { ExecuteTask: { } work })
+        {
+            await work.WaitAsync(ended).ConfigureAwait(false);
+            if (Volatile.Read(ref _active) is { Lost.IsCancellationRequested: false } && !ended.IsCancellationRequested)
+            {
+                LeaderLog.ServiceFinished(_log, name);
+            }
+        }
+
+        await Task.Delay(Timeout.Infinite, ended).ConfigureAwait(false);
+    }
+
+    /// <summary>The host disposes of the client next, which would resign while the service still runs. Expiry gives the process one TTL to exit.</summary>
+    private void GiveUp()
+    {
+        if (Interlocked.Exchange(ref _active, null) is { } leadership)
+        {
+            LeaderLog.Abandoned(_log, name);
+            (leadership as IAbandonable)?.Abandon();
+        }
+
+        _hostGaveUp.Cancel();
+    }
+}

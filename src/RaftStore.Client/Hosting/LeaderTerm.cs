@@ -1,0 +1,30 @@
+namespace RaftStore.Client.Hosting;
+
+/// <summary>The term in which a leader-elected service runs. The service and its scoped dependencies can take it in their constructors.</summary>
+public sealed class LeaderTerm
+{
+    private ILockHandle? _leadership;
+
+    /// <summary>Creates a term from a lock or a leadership that you hold, so that you can test a service without a host.</summary>
+    public LeaderTerm(ILockHandle leadership) => _leadership = leadership ?? throw new ArgumentNullException(nameof(leadership));
+
+    internal LeaderTerm()
+    {
+    }
+
+    /// <summary>Send this with every write. The store then refuses the writes of a former leader, even one whose process was paused. Each term has a higher
+    /// token, so other systems can check it too.</summary>
+    public Fence Fence => Leadership.Fence;
+
+    /// <summary>The id of the term's lease. Keys written under it are deleted when the term ends.</summary>
+    public long Lease => Leadership.Lease;
+
+    /// <summary>Cancelled before another instance can become the leader. Reading this property checks the clock, so read it again before each action that
+    /// cannot be fenced: after a pause of the process, it is cancelled sooner than the service's stopping token.</summary>
+    public CancellationToken Lost => Leadership.Lost;
+
+    private ILockHandle Leadership => _leadership ?? throw new InvalidOperationException(
+        "This scope is not the scope of a leader-elected service. Take LeaderTerm in the service's constructor, and pass it on.");
+
+    internal void Begin(ILockHandle leadership) => _leadership = leadership;
+}

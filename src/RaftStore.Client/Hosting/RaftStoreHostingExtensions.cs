@@ -1,0 +1,72 @@
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.Options;
+using RaftStore.Client;
+using RaftStore.Client.Hosting;
+
+namespace Microsoft.Extensions.Hosting;
+
+/// <summary>Adds RaftStore clients that are set up from the application's configuration.</summary>
+public static class RaftStoreHostingExtensions
+{
+    /// <summary>Registers a singleton <see cref="IRaftStoreClient"/> with logging, a health check, traces and metrics.</summary>
+    /// <remarks>Options are read from the section <c>RaftStore:Client</c>, then <c>RaftStore:Client:NAME</c>, then <c>ConnectionStrings:NAME</c>, and the
+    /// callbacks run last. A missing, misspelt or invalid option stops the host's start with an <see cref="OptionsValidationException"/> that names it. The
+    /// client connects at its first call, so the host starts while the store is down.</remarks>
+    /// <param name="builder">The host's builder.</param>
+    /// <param name="connectionName">The name under <c>ConnectionStrings</c>.</param>
+    /// <param name="configureOptions">Changes the client's options.</param>
+    /// <param name="configureSettings">Turns off the health check, traces or metrics.</param>
+    /// <exception cref="InvalidOperationException">The client is already registered.</exception>
+    public static IHostApplicationBuilder AddRaftStoreClient(
+        this IHostApplicationBuilder builder,
+        string connectionName,
+        Action<RaftStoreClientOptions>? configureOptions = null,
+        Action<RaftStoreClientSettings>? configureSettings = null) => Add(builder, key: null, connectionName, configureOptions, configureSettings);
+
+    /// <summary>Like <see cref="AddRaftStoreClient"/>, but the connection's name is also the service key.</summary>
+    /// <inheritdoc cref="AddRaftStoreClient"/>
+    public static IHostApplicationBuilder AddKeyedRaftStoreClient(
+        this IHostApplicationBuilder builder,
+        string connectionName,
+        Action<RaftStoreClientOptions>? configureOptions = null,
+        Action<RaftStoreClientSettings>? configureSettings = null) => Add(builder, connectionName, connectionName, configureOptions, configureSettings);
+
+    /// <summary>Reads a client's options as <see cref="AddRaftStoreClient"/> does, for code that runs before there are services.</summary>
+    /// <param name="configuration">The application's configuration.</param>
+    /// <param name="connectionName">The name under <c>ConnectionStrings</c>.</param>
+    /// <param name="configureOptions">Changes the options before they are checked.</param>
+    /// <exception cref="OptionsValidationException">An option is missing, misspelt or invalid.</exception>
+    public static RaftStoreClientOptions GetRaftStoreClientOptions(
+        this IConfiguration configuration, string connectionName, Action<RaftStoreClientOptions>? configureOptions = null)
+    {
+        ArgumentNullException.ThrowIfNull(configuration);
+        ArgumentException.ThrowIfNullOrEmpty(connectionName);
+        RaftStoreClientOptions options = new();
+        ClientSection.Read(configuration, connectionName, options);
+        configureOptions?.Invoke(options);
+        ClientSection.Validate(options, connectionName);
+        return options;
+    }
+
+    private static IHostApplicationBuilder Add(
+        IHostApplicationBuilder builder,
+        string? key,
+        string connectionName,
+        Action<RaftStoreClientOptions>? configureOptions,
+        Action<RaftStoreClientSettings>? configureSettings)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        ArgumentException.ThrowIfNullOrEmpty(connectionName);
+        RaftStoreClientSettings settings = new();
+        ClientSection.Read(builder.Configuration, connectionName, settings);
+        configureSettings?.Invoke(settings);
+
+        // The options are read when the host starts, so sources that are added later count too.
+        new ClientRegistration(key, connectionName).AddTo(builder.Services, settings, options =>
+        {
+            ClientSection.Read(builder.Configuration, connectionName, options);
+            configureOptions?.Invoke(options);
+        });
+        return builder;
+    }
+}

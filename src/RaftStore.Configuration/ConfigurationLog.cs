@@ -1,0 +1,31 @@
+using Microsoft.Extensions.Logging;
+
+namespace RaftStore.Configuration;
+
+/// <summary>The source's log messages. They name keys, but never show values.</summary>
+internal static partial class ConfigurationLog
+{
+    [LoggerMessage(200, LogLevel.Debug, "Loaded revision {Revision} of the configuration '{Prefix}'.")]
+    public static partial void Loaded(ILogger log, string prefix, long revision);
+
+    [LoggerMessage(201, LogLevel.Warning, "RaftStore is unavailable. The configuration '{Prefix}' starts with the last good copy, of revision {Revision}.")]
+    public static partial void StartedFromCopy(ILogger log, string prefix, long revision, Exception exception);
+
+    [LoggerMessage(202, LogLevel.Warning, "The optional configuration '{Prefix}' starts without values.")]
+    public static partial void StartedEmpty(ILogger log, string prefix, Exception exception);
+
+    [LoggerMessage(203, LogLevel.Error, "The configuration '{Prefix}' cannot be read. It keeps its values, and keeps trying.")]
+    public static partial void FollowFailed(ILogger log, string prefix, Exception exception);
+
+    [LoggerMessage(204, LogLevel.Error, "A callback failed on revision {Revision} of the configuration '{Prefix}'. A value may be invalid for its option.")]
+    public static partial void CallbackFailed(ILogger log, string prefix, long revision, Exception exception);
+
+    [LoggerMessage(205, LogLevel.Warning, "The key '{Key}' is left out of the configuration, because its name or value is not UTF-8 text.")]
+    public static partial void NotText(ILogger log, string key);
+
+    [LoggerMessage(206, LogLevel.Warning, "The key '{Key}' is left out of the configuration, because the newer key '{Winner}' has the same path. Delete one.")]
+    public static partial void Shadowed(ILogger log, string key, string winner);
+
+    [LoggerMessage(207, LogLevel.Error, "The last good copy could not be written, and is out of date.")]
+    public static partial void SaveFailed(ILogger log, Exception exception);
+}

@@ -1,0 +1,93 @@
+using System.Diagnostics;
+using System.Diagnostics.CodeAnalysis;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+
+namespace RaftStore.Configuration;
+
+/// <summary>The services of a host that has a RaftStore source: options that bind within a <see cref="ReadScope"/>, and a logger for the source.</summary>
+/// <remarks>A configuration builder cannot reach the host's services. But a host announces its build to diagnostic listeners, which may then add services;
+/// <c>WebApplicationFactory</c> uses the same event. Hosts without a RaftStore source are left unchanged.</remarks>
+internal sealed class HostIntegration : IObserver<DiagnosticListener>, IObserver<KeyValuePair<string, object?>>
+{
+    private static readonly Lazy<IDisposable> Subscription = new(() => DiagnosticListener.AllListeners.Subscribe(new HostIntegration()));
+
+    public static void ListenForHosts() => _ = Subscription.Value;
+
+    public static void AddTo(IServiceCollection services)
+    {
+        services.AddOptions().AddHostedService<LogConnector>();
+        if (services.LastOrDefault(service => service.ServiceType == typeof(IOptionsFactory<>) && !service.IsKeyedService)?.ImplementationType
+            == typeof(OptionsFactory<>))
+        {
+            services.AddTransient(typeof(IOptionsFactory<>), typeof(ConsistentOptionsFactory<>));
+        }
+    }
+
+    public void OnNext(DiagnosticListener value)
+    {
+        if (value.Name == "Microsoft.Extensions.Hosting")
+        {
+            // The host disposes of its listener after the build, which ends this subscription.
+            _ = value.Subscribe(this);
+        }
+    }
+
+    public void OnNext(KeyValuePair<string, object?> value)
+    {
+        if (value is { Key: "HostBuilding", Value: IHostBuilder host })
+        {
+            host.ConfigureServices((context, services) =>
+            {
+                if (context.Configuration is ConfigurationManager && ProvidersOf(context.Configuration).Any())
+                {
+                    AddTo(services);
+                }
+            });
+        }
+    }
+
+    public void OnCompleted()
+    {
+    }
+
+    public void OnError(Exception error)
+    {
+    }
+
+    private static IEnumerable<RaftStoreConfigurationProvider> ProvidersOf(IConfiguration? configuration) =>
+        (configuration as IConfigurationRoot)?.Providers.OfType<RaftStoreConfigurationProvider>() ?? [];
+
+    /// <summary><see cref="IOptions{T}"/>, <see cref="IOptionsSnapshot{T}"/> and <see cref="IOptionsMonitor{T}"/> all get their values here.</summary>
+    private sealed class ConsistentOptionsFactory<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicParameterlessConstructor)] T>(
+        IEnumerable<IConfigureOptions<T>> setups, IEnumerable<IPostConfigureOptions<T>> postConfigures, IEnumerable<IValidateOptions<T>> validations)
+        : OptionsFactory<T>(setups, postConfigures, validations), IOptionsFactory<T>
+        where T : class
+    {
+        T IOptionsFactory<T>.Create(string name)
+        {
+            using (ReadScope.Begin())
+            {
+                return Create(name);
+            }
+        }
+    }
+
+    private sealed class LogConnector(IConfiguration configuration, ILoggerFactory loggers) : IHostedService
+    {
+        public Task StartAsync(CancellationToken cancellationToken)
+        {
+            foreach (RaftStoreConfigurationProvider provider in ProvidersOf(configuration))
+            {
+                provider.HostLog.Connect(loggers);
+            }
+
+            return Task.CompletedTask;
+        }
+
+        public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+    }
+}

@@ -1,0 +1,107 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using RaftStore.Client;
+using RaftStore.Configuration;
+
+namespace Microsoft.Extensions.Configuration;
+
+/// <summary>Adds the keys of a RaftStore prefix to the configuration.</summary>
+public static class RaftStoreConfigurationExtensions
+{
+    /// <summary>Adds the keys below a prefix, and reloads them once for each revision that changes them. With the prefix <c>config/web/</c>, the key
+    /// <c>config/web/Limits/Max</c> is the path <c>Limits:Max</c>. Values are UTF-8 text.</summary>
+    /// <remarks>Loading blocks until the store responds or the client times out. It throws <see cref="InvalidOperationException"/> if it finds no values to
+    /// start with; see <see cref="RaftStoreConfigurationOptions"/>. Disposing of the configuration ends the watch.</remarks>
+    /// <param name="builder">The builder. Its other sources must have <c>ConnectionStrings:NAME</c>; the section <c>RaftStore:Client</c> applies too.</param>
+    /// <param name="connectionName">The name under <c>ConnectionStrings</c>.</param>
+    /// <param name="prefix">Ends with <c>/</c> or <c>:</c>. The account needs permission to read it.</param>
+    /// <param name="configure">Sets the last good copy and other options.</param>
+    /// <exception cref="ArgumentException">The prefix or an option is invalid.</exception>
+    public static IConfigurationBuilder AddRaftStore(
+        this IConfigurationBuilder builder, string connectionName, string prefix, Action<RaftStoreConfigurationOptions>? configure = null)
+    {
+        ArgumentException.ThrowIfNullOrEmpty(connectionName);
+        return Add(builder, prefix, configure, (others, configureClient) =>
+        {
+            using ConfigurationRoot? temporary = others is IConfiguration ? null : BuildOtherSources(others);
+            return (temporary ?? (IConfiguration)others).GetRaftStoreClientOptions(connectionName, configureClient);
+        });
+    }
+
+    /// <inheritdoc cref="AddRaftStore(IConfigurationBuilder, string, string, Action{RaftStoreConfigurationOptions})"/>
+    /// <param name="builder">The builder.</param>
+    /// <param name="clientOptions">How to reach the cluster; see <see cref="RaftStoreClientOptions.Parse"/>.</param>
+    /// <param name="prefix">Ends with <c>/</c> or <c>:</c>. The account needs permission to read it.</param>
+    /// <param name="configure">Sets the last good copy and other options.</param>
+    public static IConfigurationBuilder AddRaftStore(
+        this IConfigurationBuilder builder, RaftStoreClientOptions clientOptions, string prefix, Action<RaftStoreConfigurationOptions>? configure = null)
+    {
+        ArgumentNullException.ThrowIfNull(clientOptions);
+        return Add(builder, prefix, configure, (_, configureClient) =>
+        {
+            RaftStoreClientOptions options = clientOptions.Clone();
+            configureClient?.Invoke(options);
+            options.Validate();
+            return options;
+        });
+    }
+
+    /// <summary>Runs a function that sees one revision of each RaftStore source, even during a reload. Use it to read several keys, or around
+    /// <c>Get&lt;T&gt;()</c> and <c>Bind</c>. It takes no lock.</summary>
+    /// <param name="configuration">A configuration or a section.</param>
+    /// <param name="read">Reads on the calling thread. It must not be asynchronous, or return a lazy sequence.</param>
+    public static T ReadConsistently<T>(this IConfiguration configuration, Func<IConfiguration, T> read)
+    {
+        ArgumentNullException.ThrowIfNull(read);
+        using (ReadScope.Begin())
+        {
+            return read(configuration);
+        }
+    }
+
+    /// <summary>Makes every options object bind from one revision, and sends the logs of the RaftStore sources to the host's logger.</summary>
+    /// <remarks><c>WebApplicationBuilder</c> and <c>HostApplicationBuilder</c> do this automatically. Call it if you use <c>HostBuilder</c>, or build the
+    /// services yourself. It replaces the default <c>IOptionsFactory&lt;T&gt;</c>, but leaves a custom one alone.</remarks>
+    public static IServiceCollection AddRaftStoreConfiguration(this IServiceCollection services)
+    {
+        ArgumentNullException.ThrowIfNull(services);
+        HostIntegration.AddTo(services);
+        return services;
+    }
+
+    private static IConfigurationBuilder Add(
+        IConfigurationBuilder builder,
+        string prefix,
+        Action<RaftStoreConfigurationOptions>? configure,
+        Func<IConfigurationBuilder, Action<RaftStoreClientOptions>?, RaftStoreClientOptions> readClientOptions)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        if (prefix is not [.., '/' or ':'])
+        {
+            throw new ArgumentException($"The prefix '{prefix}' must end with '/' or ':', so that it does not match longer names.", nameof(prefix));
+        }
+
+        RaftStoreConfigurationOptions options = new();
+        configure?.Invoke(options);
+        if (options.LastGoodCopyPath is { } path && Path.GetFileName(path).Length == 0)
+        {
+            throw new ArgumentException($"LastGoodCopyPath '{path}' must name a file.", nameof(configure));
+        }
+
+        if (builder is ConfigurationManager)
+        {
+            HostIntegration.ListenForHosts();
+        }
+
+        return builder.Add(new RaftStoreConfigurationSource(prefix, options, others => readClientOptions(others, options.ConfigureClient)));
+    }
+
+    /// <summary>A plain builder has no values yet, so its other sources are loaded once more. A stream can be read only once, and is left out.</summary>
+    private static ConfigurationRoot BuildOtherSources(IConfigurationBuilder builder) => new(
+    [
+        .. builder.Sources.Where(source => source is not (RaftStoreConfigurationSource or StreamConfigurationSource))
+            .Select(source => source is ChainedConfigurationSource { Configuration: { } borrowed }
+                ? new ChainedConfigurationSource { Configuration = borrowed } : source)
+            .Select(source => source.Build(builder)),
+    ]);
+}

@@ -1,0 +1,37 @@
+using Microsoft.AspNetCore.DataProtection.KeyManagement;
+using Microsoft.Extensions.DependencyInjection;
+using RaftStore.Client;
+using RaftStore.DataProtection;
+
+namespace Microsoft.AspNetCore.DataProtection;
+
+/// <summary>Keeps the Data Protection key ring in RaftStore.</summary>
+public static class RaftStoreDataProtectionExtensions
+{
+    /// <summary>Keeps each key and each revocation in its own RaftStore key. Instances that start together create only one first key.</summary>
+    /// <remarks>The keys are stored unencrypted, unless you also call a <c>ProtectKeysWith…</c> method. On .NET 10, keys can be deleted through
+    /// <c>XmlKeyManager.DeleteKeys</c>.</remarks>
+    /// <param name="builder">The result of <c>AddDataProtection</c>.</param>
+    /// <param name="prefix">Ends with <c>/</c>. The account needs permission to read and write it. Keys below a further <c>/</c> are ignored.</param>
+    /// <param name="clientKey">The service key of the <see cref="IRaftStoreClient"/>; null for the default client.</param>
+    /// <exception cref="ArgumentException">The prefix does not end with a slash.</exception>
+    public static IDataProtectionBuilder PersistKeysToRaftStore(
+        this IDataProtectionBuilder builder, string prefix = "data-protection/", object? clientKey = null)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        if (prefix is not [.., '/'])
+        {
+            throw new ArgumentException($"The prefix '{prefix}' must end with '/', so that it does not match longer names.", nameof(prefix));
+        }
+
+        builder.Services.AddHostedService<KeyRingInitializer>();
+        builder.Services.AddOptions<KeyManagementOptions>().Configure<IServiceProvider>((options, services) =>
+        {
+            IRaftStoreClient client = (clientKey is null ? services.GetService<IRaftStoreClient>() : services.GetKeyedService<IRaftStoreClient>(clientKey))
+                ?? throw new InvalidOperationException(
+                    $"PersistKeysToRaftStore needs a client. Call {(clientKey is null ? "AddRaftStoreClient" : $"AddKeyedRaftStoreClient(\"{clientKey}\")")}.");
+            options.XmlRepository = new RaftStoreXmlRepository(client, prefix);
+        });
+        return builder;
+    }
+}

@@ -1,0 +1,89 @@
+using System.Diagnostics.CodeAnalysis;
+using System.Security.Cryptography;
+using System.Text;
+using System.Xml;
+using System.Xml.Linq;
+using Microsoft.AspNetCore.DataProtection.Repositories;
+using RaftStore.Client;
+
+namespace RaftStore.DataProtection;
+
+/// <summary>One key per element, named <c>PREFIX + FRIENDLY_NAME + "." + HASH</c>. The hash of the content keeps two elements with one name apart. It also
+/// makes storing an element again harmless, which matters because a duplicate key breaks the whole key ring.</summary>
+[SuppressMessage("Usage", "VSTHRD002", Justification = "The interface is synchronous, and the client never uses the caller's synchronization context.")]
+internal sealed class RaftStoreXmlRepository(IRaftStoreClient client, string prefix)
+#if NET9_0_OR_GREATER
+    : IDeletableXmlRepository
+#else
+    : IXmlRepository
+#endif
+{
+    /// <summary>Twice the length of the names that Data Protection uses.</summary>
+    private const int MaxNameLength = 100;
+
+    private const int HashBytes = 16;
+
+    public IReadOnlyCollection<XElement> GetAllElements() => [.. List().Select(Parse)];
+
+    public void StoreElement(XElement element, string friendlyName)
+    {
+        ArgumentNullException.ThrowIfNull(element);
+        byte[] xml = Encoding.UTF8.GetBytes(element.ToString(SaveOptions.DisableFormatting));
+        string name = string.Concat((friendlyName ?? "").Take(MaxNameLength).Select(letter => char.IsAsciiLetterOrDigit(letter) ? letter : '-'));
+        client.PutAsync($"{prefix}{name}.{Convert.ToHexString(SHA256.HashData(xml), 0, HashBytes)}", xml).GetAwaiter().GetResult();
+    }
+
+    /// <summary>Takes the lock that instances hold while they first load the key ring.</summary>
+    public async Task<ILockHandle?> TryLockAsync(TimeSpan wait, CancellationToken cancellationToken)
+    {
+        // A lock wait would continue through an outage. This read fails within the client's own timeout.
+        await client.GetRevisionAsync(cancellationToken).ConfigureAwait(false);
+        return await client.Locks.TryAcquireAsync($"{prefix}lock", wait, cancellationToken).ConfigureAwait(false);
+    }
+
+    private IEnumerable<StoreEntry> List() =>
+        client.ListAsync(prefix).GetAwaiter().GetResult().Entries.Where(entry => entry.Key.ToString().IndexOf('/', prefix.Length) < 0);
+
+    /// <summary>A damaged element is not skipped, because it may be a revocation.</summary>
+    private static XElement Parse(StoreEntry entry)
+    {
+        try
+        {
+            // Unlike XElement.Parse, this reader refuses DTDs and keeps whitespace.
+            using XmlReader reader = XmlReader.Create(new MemoryStream(entry.Value.ToArray()));
+            return XElement.Load(reader);
+        }
+        catch (XmlException e)
+        {
+            throw new InvalidOperationException($"The key '{entry.Key}' in the Data Protection key ring is not XML. Restore or delete it.", e);
+        }
+    }
+
+#if NET9_0_OR_GREATER
+    /// <summary>Deletes in the chosen order and stops at the first failure, so a revocation never disappears before its key.</summary>
+    /// <returns>False if an element was changed meanwhile.</returns>
+    /// <exception cref="RaftStoreException">A request failed.</exception>
+    public bool DeleteElements(Action<IReadOnlyCollection<IDeletableElement>> chooseElements)
+    {
+        ArgumentNullException.ThrowIfNull(chooseElements);
+        Candidate[] candidates = [.. List().Select(entry => new Candidate(entry))];
+        chooseElements(candidates);
+        return candidates.Where(candidate => candidate.DeletionOrder is not null).OrderBy(candidate => candidate.DeletionOrder).All(candidate =>
+        {
+            DeleteOptions ifUnchanged = new() { Condition = WriteCondition.IfRevision(candidate.Entry.ModRevision) };
+
+            // Revision 0 means that another instance has deleted the element.
+            return client.DeleteAsync(candidate.Entry.Key, ifUnchanged).GetAwaiter().GetResult() is { Applied: true } or { CurrentModRevision: 0 };
+        });
+    }
+
+    private sealed class Candidate(StoreEntry entry) : IDeletableElement
+    {
+        public StoreEntry Entry { get; } = entry;
+
+        public XElement Element { get; } = Parse(entry);
+
+        public int? DeletionOrder { get; set; }
+    }
+#endif
+}

@@ -1,0 +1,99 @@
+using System.Collections.Concurrent;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Hosting;
+using Microsoft.Extensions.Logging;
+using RaftStore.Contracts;
+
+namespace RaftStore.Providers.Tests.Hosting;
+
+/// <summary>Generic hosts that read nothing from the environment, and record their logs.</summary>
+internal static class TestHosts
+{
+    /// <summary>A store that is down, and a client that soon gives up.</summary>
+    public const string Nowhere = "http://127.0.0.1:1;Timeout=100ms";
+
+    /// <param name="connectionString">The value of <c>ConnectionStrings:store</c>.</param>
+    /// <param name="settings">Further configuration, as <c>PATH=VALUE</c>.</param>
+    public static HostApplicationBuilder Builder(string? connectionString, params string[] settings)
+    {
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(new());
+        builder.Configuration.AddCommandLine(connectionString is null ? settings : [$"ConnectionStrings:store={connectionString}", .. settings]);
+        builder.Services.AddSingleton<RecordedLogs>().AddSingleton<ILoggerProvider>(services => services.GetRequiredService<RecordedLogs>());
+        return builder;
+    }
+
+    public static async Task<IHost> StartAsync(this HostApplicationBuilder builder)
+    {
+        IHost host = builder.Build();
+        try
+        {
+            await host.StartAsync();
+            return host;
+        }
+        catch
+        {
+            host.Dispose();
+            throw;
+        }
+    }
+
+    public static T Get<T>(this IHost host)
+        where T : notnull => host.Services.GetRequiredService<T>();
+
+    public static Task LoggedAsync(this IHost host, string text) => LoggedAsync(host.Get<RecordedLogs>(), text);
+
+    public static Task LoggedAsync(this RecordedLogs logs, string text) =>
+        Eventually.HoldsAsync($"'{text}' is logged", () => Task.FromResult(logs.ToString().Contains(text, StringComparison.Ordinal)), logs.ToString);
+
+    public static Task UntilAsync(string what, Func<bool> condition) => Eventually.HoldsAsync(what, () => Task.FromResult(condition()));
+
+    /// <summary>Turns authentication on, and returns the connection string of an account that has one permission.</summary>
+    public static async Task<string> RestrictAsync(this RaftStoreTestCluster cluster, string prefix, string access)
+    {
+        AuthClient auth = cluster.CreateClient().Auth;
+        await auth.PutRoleAsync(new RoleInfo { Name = "app", Permissions = [new RolePermission(Prefix: prefix) { Access = access }] });
+        await auth.PutUserAsync("root", "root-password", ["root"]);
+        TokenInfo token = await auth.MakeTokenAsync("app", ["app"]);
+        await auth.SwitchAsync(isOn: true);
+        return $"{cluster.ConnectionString};Token={token.Token}";
+    }
+}
+
+/// <summary>Keeps every message with its exception.</summary>
+internal sealed class RecordedLogs : ILoggerProvider, ILogger
+{
+    private readonly ConcurrentQueue<string> _lines = [];
+
+    public ILogger CreateLogger(string categoryName) => this;
+
+    public bool IsEnabled(LogLevel logLevel) => true;
+
+    public void Log<TState>(LogLevel logLevel, EventId eventId, TState state, Exception? exception, Func<TState, Exception?, string> formatter) =>
+        _lines.Enqueue($"{logLevel}: {formatter(state, exception)} {exception?.Message}");
+
+    public IDisposable? BeginScope<TState>(TState state)
+        where TState : notnull => null;
+
+    public override string ToString() => string.Join('\n', _lines);
+
+    public void Dispose()
+    {
+    }
+}
+
+/// <summary>One node for all tests of a class. Each test uses its own keys.</summary>
+public sealed class SingleNodeFixture : IAsyncLifetime
+{
+    public RaftStoreTestCluster Cluster { get; private set; } = null!;
+
+    public RaftStoreClient Client { get; private set; } = null!;
+
+    public async ValueTask InitializeAsync()
+    {
+        Cluster = await RaftStoreTestCluster.StartAsync(1);
+        Client = Cluster.CreateClient();
+    }
+
+    public ValueTask DisposeAsync() => Cluster.DisposeAsync();
+}
