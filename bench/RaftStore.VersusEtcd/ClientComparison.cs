@@ -16,6 +16,9 @@ internal sealed class ClientComparison(int rounds, TimeSpan roundTime)
     private const int Contenders = 8;
     private const int KeyCount = 1000;
 
+    /// <summary>These rounds do not count. On two busy cores, the JIT compiler needs several seconds to optimize the client and a managed server.</summary>
+    private const int WarmUpRounds = 3;
+
     private static readonly string[] Keys = [.. Enumerable.Range(0, KeyCount).Select(key => string.Create(CultureInfo.InvariantCulture, $"bench/{key:D18}"))];
     private static readonly string Value = new('v', 100);
 
@@ -76,14 +79,13 @@ internal sealed class ClientComparison(int rounds, TimeSpan roundTime)
     {
         (List<Figures> a, List<Figures> b) = ([], []);
 
-        // The first round only warms up the code and the connections.
-        for (int round = 0; round <= rounds; round++)
+        for (int round = 0; round < WarmUpRounds + rounds; round++)
         {
             a.Add(await MeasureAsync(callers, ours.Nodes, ours.Call));
             b.Add(await MeasureAsync(callers, theirs.Nodes, theirs.Call));
         }
 
-        (Figures x, Figures y) = (Median(a[1..]), Median(b[1..]));
+        (Figures x, Figures y) = (Median(a[WarmUpRounds..]), Median(b[WarmUpRounds..]));
         Console.WriteLine(string.Create(CultureInfo.InvariantCulture,
             $"| {name} | {x.Rate:N0} | {y.Rate:N0} | {x.Rate / y.Rate:F2} | {x.Bytes:N0} | {y.Bytes:N0} | {x.Bytes / y.Bytes:F2} "
             + $"| {x.ClientCpuUs:N0} + {x.NodesCpuUs:N0} | {y.ClientCpuUs:N0} + {y.NodesCpuUs:N0} |"));

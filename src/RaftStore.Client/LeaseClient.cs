@@ -13,12 +13,12 @@ internal sealed class LeaseClient(RequestRunner runner, LeaseKeeper keeper) : IL
     public static ApiRequest Release(long id) => ApiRequest.Write(HttpMethod.Delete, Target(id), "release") with { IsRepeatable = true, IsCleanup = true };
 
     public async Task<LeaseStatus> GrantAsync(TimeSpan ttl, long? id = null, CancellationToken cancellationToken = default) =>
-        Read(await runner.RunAsync(Grant(ttl, id), cancellationToken).ConfigureAwait(false));
+        Read(await runner.RunAsync(GrantRequest(ttl, id), cancellationToken).ConfigureAwait(false));
 
     public async Task<ILeaseHandle> HoldAsync(TimeSpan ttl, CancellationToken cancellationToken = default)
     {
-        HeldLease lease = (await keeper.CreateAsync(Grant(ttl, id: null), ttl, response => (Read(response).Id, 0), cancellationToken).ConfigureAwait(false))
-            .Lease!;
+        ApiRequest request = GrantRequest(ttl, id: null);
+        HeldLease lease = (await keeper.CreateAsync(request, ttl, response => (Read(response).Id, 0), cancellationToken).ConfigureAwait(false)).Lease!;
         try
         {
             if (await lease.TryActivateAsync(cancellationToken).ConfigureAwait(false))
@@ -57,7 +57,7 @@ internal sealed class LeaseClient(RequestRunner runner, LeaseKeeper keeper) : IL
 
     private static string Target(long id) => string.Create(CultureInfo.InvariantCulture, $"{LeasesTarget}/{id}");
 
-    private static ApiRequest Grant(TimeSpan ttl, long? id)
+    private static ApiRequest GrantRequest(TimeSpan ttl, long? id)
     {
         GrantLeaseRequest body = new(ApiDuration.Format(ttl), id?.ToString(CultureInfo.InvariantCulture));
         return ApiRequest.Write(HttpMethod.Post, LeasesTarget, "grant").WithJson(body, ApiJson.Default.GrantLeaseRequest) with { UsesSession = true };

@@ -83,7 +83,7 @@ public sealed class RaftStoreClient : IRaftStoreClient
     /// <summary>Reads one key, like <see cref="GetAsync"/>, and also returns the store's revision and the staleness of the response.</summary>
     public async Task<GetResult> ReadAsync(StoreBytes key, ReadOptions? options = null, CancellationToken cancellationToken = default)
     {
-        ApiResponse response = await _runner.RunAsync(Get(key, options), cancellationToken).ConfigureAwait(false);
+        ApiResponse response = await _runner.RunAsync(GetRequest(key, options), cancellationToken).ConfigureAwait(false);
         StoreEntry? entry = ToEntry(key, response);
         TimeSpan? staleness = response.Number("RaftStore-Staleness-Ms") is { } ms ? TimeSpan.FromMilliseconds(ms) : null;
         return new GetResult(entry, response.Revision, response.Header("RaftStore-Node"), staleness)
@@ -199,7 +199,7 @@ public sealed class RaftStoreClient : IRaftStoreClient
         return (await _runner.RunAsync(request, cancellationToken).ConfigureAwait(false)).EnsureSuccess().Revision;
     }
 
-    private static ApiRequest Get(StoreBytes key, ReadOptions? options)
+    private static ApiRequest GetRequest(StoreBytes key, ReadOptions? options)
     {
         if (options is null)
         {
@@ -247,7 +247,7 @@ public sealed class RaftStoreClient : IRaftStoreClient
         Write("txn", HttpMethod.Post, "/v1/txn", json, WriteCondition.None, idempotencyKey, fence) with { ContentType = ApiRequest.Json };
 
     private async Task<StoreEntry?> SendGetAsync(StoreBytes key, ReadOptions? options, TimeSpan timeout, CancellationToken cancellationToken) =>
-        ToEntry(key, await _runner.RunAsync(Get(key, options), timeout, cancellationToken).ConfigureAwait(false));
+        ToEntry(key, await _runner.RunAsync(GetRequest(key, options), timeout, cancellationToken).ConfigureAwait(false));
 
     private async Task<DeleteResult> SendDeleteAsync(string target, DeleteOptions? options, CancellationToken cancellationToken)
     {
