@@ -14,19 +14,16 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
         wait = wait == Timeout.InfiniteTimeSpan || wait > RaftStoreClientOptions.MaxTime ? TimeSpan.MaxValue : wait;
         ArgumentOutOfRangeException.ThrowIfLessThan(wait, TimeSpan.Zero);
 
-        // The server gives all requests with one owner the same claim, so each acquisition has its own owner. Its retries then find its claim again.
-        string id = Guid.NewGuid().ToString("N");
-        AcquireLockRequest body = new(ApiDuration.Format(options.Ttl), wait > TimeSpan.Zero ? "1s" : "0s", options.Owner is { } label ? $"{label} ({id})" : id)
-        {
-            Detached = true,
-        };
-        ApiRequest request = ApiRequest.Write(HttpMethod.Post, Target(name), "lock").WithJson(body, ApiJson.Default.AcquireLockRequest);
-        request = request with { IsRepeatable = true, UsesSession = true };
+        ApiRequest? request = null;
         for (TimeSpan startedAt = context.Now; ; await runner.PauseAsync(cancellationToken).ConfigureAwait(false))
         {
+            request ??= ClaimRequest(name, wait, options);
             try
             {
                 (HeldLease? claim, long token) = await keeper.CreateAsync(request, options.Ttl, ReadClaim, cancellationToken).ConfigureAwait(false);
+
+                // This claim may still be being revoked when the next one is made, so the two must not share an owner.
+                request = null;
                 if (claim is not null && await HoldAsync(name, claim, token, Left(), cancellationToken).ConfigureAwait(false) is { } held)
                 {
                     return held;
@@ -41,11 +38,20 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
             }
             catch (RaftStoreException e) when (Outlasts(e) && Left() > TimeSpan.Zero)
             {
-                ClientLog.BackgroundFailed(context.Log, request.Operation, e);
+                ClientLog.BackgroundFailed(context.Log, "lock", e);
             }
 
             TimeSpan Left() => wait - (context.Now - startedAt);
         }
+    }
+
+    /// <summary>The server gives all requests with one owner the same claim. So each claim has its own owner, and a retry finds that claim again.</summary>
+    private static ApiRequest ClaimRequest(string name, TimeSpan wait, LockOptions options)
+    {
+        string owner = options.Owner is { } label ? $"{label} ({Guid.NewGuid():N})" : $"{Guid.NewGuid():N}";
+        AcquireLockRequest body = new(ApiDuration.Format(options.Ttl), wait > TimeSpan.Zero ? "1s" : "0s", owner, Detached: true);
+        ApiRequest request = ApiRequest.Write(HttpMethod.Post, Target(name), "lock").WithJson(body, ApiJson.Default.AcquireLockRequest);
+        return request with { IsRepeatable = true, UsesSession = true };
     }
 
     private static string Target(string name) => name is "." or ".."

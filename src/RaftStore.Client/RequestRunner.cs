@@ -135,7 +135,13 @@ internal sealed class RequestRunner : IAsyncDisposable
         }
         finally
         {
-            call.SessionWrite?.Session.End(call.SessionWrite.Value, isConfirmed: response is { IsConclusive: true });
+            if (call.SessionWrite is { } write)
+            {
+                bool isConfirmed = response is { IsConclusive: true };
+                write.Session.RenewedAt = isConfirmed ? startedAt : write.Session.RenewedAt;
+                write.Session.End(write, isConfirmed);
+            }
+
             RaftStoreTelemetry.End(activity, call, _context.Now - startedAt, error);
         }
     }

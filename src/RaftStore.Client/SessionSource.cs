@@ -1,7 +1,7 @@
 namespace RaftStore.Client;
 
-/// <summary>Opens the client's session at its first write, and a new one whenever the server refuses the old one. That happens after 10 minutes without a
-/// write, and when the credentials change to another account.</summary>
+/// <summary>Opens the client's session at its first write, and a new one after a long pause or a refusal. The server refuses a session that was revoked, or
+/// that belongs to another account because the credentials have changed.</summary>
 /// <remarks>Thread-safe.</remarks>
 internal sealed class SessionSource(ClientContext context, RequestRunner runner)
 {
@@ -11,13 +11,17 @@ internal sealed class SessionSource(ClientContext context, RequestRunner runner)
     /// <summary>How long disposal waits for the session to end. A session that is left behind only costs a little memory, until it expires.</summary>
     private static readonly TimeSpan CloseTimeout = TimeSpan.FromMilliseconds(500);
 
+    /// <summary>A session expires after 10 minutes without a write. It is given up earlier, because a write that loses its response in an expired session
+    /// cannot be repeated.</summary>
+    private static readonly TimeSpan MaxIdleTime = TimeSpan.FromMinutes(9);
+
     private readonly object _gate = new();
     private Task<WriteSession?>? _opening;
     private volatile WriteSession? _current;
     private TimeSpan _refusedUntil;
 
     /// <summary>The open session; null if there is none.</summary>
-    public WriteSession? Current => _current;
+    public WriteSession? Current => _current is { } session && context.Now - session.RenewedAt < MaxIdleTime ? session : null;
 
     /// <summary>Returns the session. All callers share one request.</summary>
     /// <param name="isShared">True if an earlier caller began the request, which may therefore time out before this caller's deadline.</param>
@@ -26,7 +30,7 @@ internal sealed class SessionSource(ClientContext context, RequestRunner runner)
     {
         lock (_gate)
         {
-            isShared = _opening is { IsCompleted: false } || _current is not null || context.Now < _refusedUntil;
+            isShared = _opening is { IsCompleted: false } || Current is not null || context.Now < _refusedUntil;
             return _opening = isShared ? _opening! : Task.Run(RequestAsync);
         }
     }
@@ -57,7 +61,7 @@ internal sealed class SessionSource(ClientContext context, RequestRunner runner)
         ApiResponse response = await runner.RunAsync(request, CancellationToken.None).ConfigureAwait(false);
         if (response.Code != RaftStoreErrorCode.QuotaReached)
         {
-            return _current = new WriteSession(response.Read(ApiJson.Default.LeaseInfo).Id);
+            return _current = new WriteSession(response.Read(ApiJson.Default.LeaseInfo).Id) { RenewedAt = context.Now };
         }
 
         ClientLog.NoSession(context.Log, response.Problem.Detail);

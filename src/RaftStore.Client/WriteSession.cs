@@ -20,6 +20,9 @@ internal sealed class WriteSession(long id)
 
     public long Id => id;
 
+    /// <summary>When the server last renewed the session, which every write does.</summary>
+    public TimeSpan RenewedAt { get; set; }
+
     public SessionWrite Begin()
     {
         lock (_endedEarly)

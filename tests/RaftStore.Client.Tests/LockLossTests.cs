@@ -114,6 +114,19 @@ public sealed class LockLossTests
         await Eventually.HoldsAsync("the claim is revoked", () => Task.FromResult(server.Requests[^1] is { Method: "DELETE", Target: "/v1/leases/5" }));
     }
 
+    // Defect: the second claim had the first one's owner and so its lease, which a late revocation then ended.
+    [Fact]
+    public async Task Acquire_ClaimEndsWhileWaiting_MakesAClaimWithAnotherOwner()
+    {
+        using ScriptedServer server = new((request, before) => request.Target == "/v1/locks/job" ? before == 0 ? Queued : Held
+            : request.Method == "GET" ? Reply.Silence : Reply.Problem(404, "lease-not-found", "not-applied"));
+        await using RaftStoreClient client = Client(server, new ManualClock());
+
+        await client.Locks.AcquireAsync("job", new LockOptions { Ttl = TimeSpan.FromSeconds(1), Owner = "me" });
+
+        Assert.Equal(2, server.Requests.Where(request => request.Target == "/v1/locks/job").DistinctBy(request => request.BodyText).Count());
+    }
+
     private static RaftStoreClient Client(ScriptedServer server, ManualClock clock) =>
         Clients.Default([server.Endpoint], options => (options.TimeProvider, options.ExactlyOnce) = (clock, false));
 }

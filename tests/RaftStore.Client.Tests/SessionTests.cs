@@ -22,7 +22,7 @@ public sealed class SessionTests
     }
 
     [Fact]
-    public async Task Put_SessionExpiredWhileIdle_ContinuesInANewSession()
+    public async Task Put_SessionRefused_ContinuesInANewSession()
     {
         using ScriptedServer server = Node(put => put == 0 ? Expired : Written);
         await using RaftStoreClient client = Clients.Default([server.Endpoint]);
@@ -30,6 +30,22 @@ public sealed class SessionTests
         Assert.True((await client.PutAsync("k", "1")).Applied);
 
         Assert.Equal(["1.1", "2.1"], Keys(server));
+    }
+
+    [Fact]
+    public async Task Put_AfterALongPause_OpensANewSessionFirst()
+    {
+        ManualClock clock = new();
+        using ScriptedServer server = Node(_ => Written);
+        await using RaftStoreClient client = Clients.Default([server.Endpoint], options => options.TimeProvider = clock);
+
+        foreach (int minutes in (int[])[0, 8, 8, 10])
+        {
+            clock.Advance(TimeSpan.FromMinutes(minutes));
+            await client.PutAsync("k", "v");
+        }
+
+        Assert.Equal(["1.1", "1.2 ack 1", "1.3 ack 2", "2.1"], Keys(server));
     }
 
     [Theory]

@@ -1,0 +1,72 @@
+using System.Security.Cryptography;
+using System.Security.Cryptography.X509Certificates;
+using RaftStore.Client.Tests.Fakes;
+using RaftStore.Contracts;
+using RaftStore.TestKit.Processes;
+
+namespace RaftStore.Client.Tests;
+
+/// <summary>The client against a server process with TLS, users and permissions.</summary>
+[Trait("Speed", "Slow")]
+public sealed class SecuredNodeTests : IDisposable
+{
+    private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("raftstore-client-");
+
+    public void Dispose() => _directory.Delete(recursive: true);
+
+    [Fact]
+    public async Task Client_CertificatePasswordAndEndedLogin_AllWorkWithinAPrefix()
+    {
+        (string certificate, string key) = WriteCertificate();
+        string address = $"https://localhost:{Ports.Next()}";
+        using ServerProcess server = ServerProcess.Start(
+        [
+            "--data", Path.Combine(_directory.FullName, "data"), "--listen", address, "--peer-listen", $"127.0.0.1:{Ports.Next()}",
+            "--tls-cert", certificate, "--tls-key", key, "--tls-client-ca", certificate,
+        ]);
+        string connection = $"{address};CaFile={certificate};Timeout=2m;ConnectTimeout=1m";
+        await using RaftStoreClient root = new($"{connection};CertificateFile={certificate};KeyFile={key}");
+        await root.Auth.PutUserAsync("root", password: null, ["root"]);
+        await root.Auth.PutRoleAsync(new RoleInfo { Name = "app", Permissions = [new RolePermission(Prefix: "app/") { Access = "readwrite" }] });
+        await root.Auth.PutUserAsync("ada", "a;b", ["app"]);
+        await root.Auth.SwitchAsync(isOn: true);
+
+        await using RaftStoreClient ada = new($"{connection};User=ada;Password='a;b'");
+        IAsyncEnumerable<WatchUpdate> watch = ada.WatchAsync(KeyRange.Prefix("app/"));
+        ILeadership leader = await ada.Elections.CampaignAsync("app/leader", "ada");
+        Assert.Equal("ada", (await watch.FirstAsync()).Changes[0].Entry.Value);
+        Assert.Equal(RaftStoreErrorCode.Forbidden, (await Clients.FailsAsync(() => ada.Locks.AcquireAsync("other"))).Code);
+
+        // The first token is revoked, and the second belongs to another account, which needs its own session.
+        int logins = 0;
+        RaftStoreClient? renewing = null;
+        RaftStoreClientOptions options = RaftStoreClientOptions.Parse(connection);
+        options.CredentialProvider = async cancellationToken => RaftStoreCredentials.FromToken(++logins == 1
+            ? (await root.Auth.MakeTokenAsync("job", ["app"], cancellationToken: cancellationToken)).Token!
+            : (await renewing!.Auth.LogInAsync("ada", "a;b", cancellationToken)).Token!);
+        await using RaftStoreClient client = renewing = new(options);
+        await client.PutAsync("app/k", "1");
+        Task<ILockHandle> waiting = client.Locks.AcquireAsync("app/leader");
+        await root.Auth.DeleteTokenAsync("job");
+        await leader.ResignAsync();
+
+        await using ILockHandle held = await waiting.WaitAsync(Eventually.Deadline);
+        Assert.Equal((2, 2), ((await client.PutAsync("app/k", "2", new PutOptions { Fence = held.Fence })).Version, logins));
+    }
+
+    /// <summary>One self-signed certificate serves as the CA, the server and the user root.</summary>
+    private (string Certificate, string Key) WriteCertificate()
+    {
+        using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
+        CertificateRequest request = new("CN=root", key, HashAlgorithmName.SHA256);
+        SubjectAlternativeNameBuilder names = new();
+        names.AddDnsName("localhost");
+        request.CertificateExtensions.Add(names.Build());
+        request.CertificateExtensions.Add(new X509BasicConstraintsExtension(true, false, 0, true));
+        using X509Certificate2 certificate = request.CreateSelfSigned(DateTimeOffset.UtcNow.AddDays(-1), DateTimeOffset.UtcNow.AddDays(90));
+        (string Certificate, string Key) paths = (Path.Combine(_directory.FullName, "root.pem"), Path.Combine(_directory.FullName, "root.key"));
+        File.WriteAllText(paths.Certificate, certificate.ExportCertificatePem());
+        File.WriteAllText(paths.Key, key.ExportPkcs8PrivateKeyPem());
+        return paths;
+    }
+}
