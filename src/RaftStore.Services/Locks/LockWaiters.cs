@@ -1,4 +1,3 @@
-using RaftStore.Kv;
 using RaftStore.Node;
 
 namespace RaftStore.Services.Locks;

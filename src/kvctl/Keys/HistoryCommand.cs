@@ -1,6 +1,5 @@
 using System.Runtime.CompilerServices;
 using RaftStore.Client;
-using RaftStore.Contracts;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 

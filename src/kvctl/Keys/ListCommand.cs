@@ -1,5 +1,4 @@
 using RaftStore.Client;
-using RaftStore.Contracts;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 

@@ -22,7 +22,7 @@ internal sealed class LockEndpoints(LockService locks, BodyReader bodies, Common
 
         return HttpMethods.IsPost(context.Request.Method) ? AcquireAsync(context, request, name)
             : HttpMethods.IsDelete(context.Request.Method) ? ReleaseAsync(context, request, name)
-            : new QueryReader(request.Target.Query).Seek("lease") ? WaitAsync(context, request, name)
+            : new QueryReader(request.Target.Query).Seek("lease") || new QueryReader(request.Target.Query).Seek("wait") ? WaitAsync(context, request, name)
             : GetAsync(context, request, name);
     }
 
@@ -79,7 +79,7 @@ internal sealed class LockEndpoints(LockService locks, BodyReader bodies, Common
             }
         }
 
-        return null;
+        return lease > 0 ? null : new Problem(ProblemType.InvalidParameter, "'wait' needs 'lease', the id of your claim's lease.");
     }
 
     private async ValueTask<Problem?> WaitAsync(HttpContext context, ApiRequest request, string name)
