@@ -1,0 +1,78 @@
+using System.Buffers;
+using System.Buffers.Binary;
+using Microsoft.Extensions.Caching.Distributed;
+
+namespace RaftStore.Caching;
+
+/// <summary>An entry as it is stored. It carries its expiration, because the store's TTL is at least a second and may end late.</summary>
+/// <param name="Writer">The random id of the cache instance that wrote the entry.</param>
+/// <remarks><code>
+///  0  u8   the format, 1
+///  1  i64  the writer (all numbers are big-endian)
+///  9  i64  the absolute expiration in UTC ticks
+/// 17  i64  the sliding expiration in ticks, or 0
+/// 25  the value
+/// </code></remarks>
+internal readonly record struct CacheEntry(long Writer, Expiration Expiration, ReadOnlyMemory<byte> Value)
+{
+    public const int HeaderBytes = 25;
+
+    private const byte Format = 1;
+
+    public static byte[] Encode(long writer, Expiration expiration, in ReadOnlySequence<byte> value)
+    {
+        byte[] bytes = new byte[HeaderBytes + value.Length];
+        bytes[0] = Format;
+        BinaryPrimitives.WriteInt64BigEndian(bytes.AsSpan(1), writer);
+        BinaryPrimitives.WriteInt64BigEndian(bytes.AsSpan(9), expiration.AbsoluteTicks);
+        BinaryPrimitives.WriteInt64BigEndian(bytes.AsSpan(17), expiration.SlidingTicks);
+        value.CopyTo(bytes.AsSpan(HeaderBytes));
+        return bytes;
+    }
+
+    /// <summary>Null if the bytes have another format. The value is not copied.</summary>
+    public static CacheEntry? Decode(ReadOnlyMemory<byte> bytes)
+    {
+        if (bytes.Length < HeaderBytes || bytes.Span[0] != Format)
+        {
+            return null;
+        }
+
+        return new CacheEntry(Number(1), new Expiration(AbsoluteTicks: Number(9), SlidingTicks: Number(17)), bytes[HeaderBytes..]);
+
+        long Number(int offset) => BinaryPrimitives.ReadInt64BigEndian(bytes.Span[offset..]);
+    }
+}
+
+/// <summary>When an entry expires.</summary>
+/// <param name="AbsoluteTicks">The UTC time from which the entry is expired; <see cref="long.MaxValue"/> for never.</param>
+/// <param name="SlidingTicks">How long the entry lives after each access; 0 if it does not slide.</param>
+internal readonly record struct Expiration(long AbsoluteTicks, long SlidingTicks)
+{
+    /// <summary>A lifetime of more than 100 years counts as unlimited. This avoids overflows, and the store's limit of 285 years.</summary>
+    private const long MaxLifetimeTicks = 100 * 365 * TimeSpan.TicksPerDay;
+
+    /// <summary>A key's TTL exceeds the entry's lifetime by this much. So it is never below the store's minimum, and a late read can still renew it.</summary>
+    private const long TtlMarginTicks = TimeSpan.TicksPerSecond;
+
+    public bool IsSliding => SlidingTicks > 0;
+
+    /// <exception cref="ArgumentOutOfRangeException">The absolute expiration has passed.</exception>
+    public static Expiration Of(DistributedCacheEntryOptions options, long nowTicks)
+    {
+        long untilAbsolute = options.AbsoluteExpiration?.UtcTicks - nowTicks ?? long.MaxValue;
+        long lifetime = Math.Min(untilAbsolute, options.AbsoluteExpirationRelativeToNow?.Ticks ?? long.MaxValue);
+        if (lifetime <= 0)
+        {
+            throw new ArgumentOutOfRangeException(nameof(options), options.AbsoluteExpiration, "AbsoluteExpiration must be in the future.");
+        }
+
+        // A sliding expiration that is no shorter than the absolute one has no effect. Leaving it out makes reads cheaper.
+        long sliding = options.SlidingExpiration?.Ticks ?? 0;
+        return new Expiration(lifetime > MaxLifetimeTicks ? long.MaxValue : nowTicks + lifetime, sliding < Math.Min(lifetime, MaxLifetimeTicks) ? sliding : 0);
+    }
+
+    /// <summary>The TTL for keys that are written now; null for none. It only frees their space.</summary>
+    public TimeSpan? Ttl(long nowTicks) => IsSliding ? TimeSpan.FromTicks(SlidingTicks + TtlMarginTicks)
+        : AbsoluteTicks == long.MaxValue ? null : TimeSpan.FromTicks(AbsoluteTicks - nowTicks + TtlMarginTicks);
+}

@@ -1,0 +1,35 @@
+using System.Runtime.InteropServices;
+using System.Security.Cryptography;
+using System.Text;
+using RaftStore.Client;
+
+namespace RaftStore.Caching;
+
+/// <summary>Maps cache keys to keys in the store. Different cache keys get different store keys.</summary>
+/// <remarks><code>
+/// PREFIX e/KEY                 an entry
+/// PREFIX h/SHA256              an entry whose key is too long, or has an unpaired surrogate
+/// PREFIX s/e/KEY, s/h/SHA256   the deadline of a sliding entry
+/// </code></remarks>
+internal sealed class CacheKeys(string prefix)
+{
+    /// <summary>Twice HybridCache's default limit. A character takes up to 9 bytes of the server's request line of 32 KiB.</summary>
+    public const int MaxPlainChars = 2048;
+
+    private readonly string _plainPrefix = prefix + "e/";
+
+    public string Entry(string key)
+    {
+        ArgumentNullException.ThrowIfNull(key);
+        return key.Length <= MaxPlainChars && Encoding.UTF8.GetString(Encoding.UTF8.GetBytes(key)) == key
+            ? _plainPrefix + key : $"{prefix}h/{Convert.ToHexString(SHA256.HashData(MemoryMarshal.AsBytes(key.AsSpan())))}";
+    }
+
+    public string Deadline(string entryKey) => entryKey.Insert(prefix.Length, "s/");
+
+    /// <summary>The entries whose cache keys start with this text, except the hashed ones.</summary>
+    public KeyRange Range(string start) => KeyRange.Prefix(_plainPrefix + start);
+
+    /// <summary>The cache key of an entry in a <see cref="Range"/>.</summary>
+    public string CacheKey(StoreBytes entryKey) => entryKey.ToString()[_plainPrefix.Length..];
+}

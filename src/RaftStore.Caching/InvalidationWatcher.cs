@@ -1,0 +1,70 @@
+using RaftStore.Client;
+
+namespace RaftStore.Caching;
+
+/// <summary>Watches the cache's keys in the store, and invalidates the local copies of those that change. It never writes to the store.</summary>
+/// <remarks>Entries are watched without their values, so this instance's own writes evict its copies too. That costs one read, and also removes an old
+/// value that a concurrent read saved. Tags are watched with their values, because repeating an own removal later would hide newer entries.</remarks>
+internal sealed class InvalidationWatcher(RaftStoreCache cache, LocalCopies copies, CancellationToken stopping)
+{
+    /// <summary>The client handles outages. What is left, such as a missing permission, needs an operator.</summary>
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(2);
+
+    /// <summary>Runs until it is stopped or the client is disposed of. Never throws.</summary>
+    public Task RunAsync() => Task.WhenAll(
+        WatchAsync(cache.Keys.Range(""), keysOnly: true, OnEntryChangedAsync),
+        WatchAsync(cache.Keys.Range(HybridPayload.TagKeyPrefix), keysOnly: false, OnTagChangedAsync));
+
+    private async Task WatchAsync(KeyRange range, bool keysOnly, Func<StoreEntry, Task> onChanged)
+    {
+        long revision = 0;
+        bool hasGap = true;
+        while (!stopping.IsCancellationRequested)
+        {
+            try
+            {
+                if (hasGap)
+                {
+                    // Any copy may be stale. Reading it again also catches a missed tag removal, because each read checks the value's tags.
+                    revision = await cache.Client.GetRevisionAsync(stopping).ConfigureAwait(false);
+                    await copies.InvalidateAllAsync().ConfigureAwait(false);
+                    hasGap = false;
+                }
+
+                WatchOptions options = new() { FromRevision = revision + 1, KeysOnly = keysOnly };
+                await foreach (WatchUpdate update in cache.Client.WatchAsync(range, options, stopping).ConfigureAwait(false))
+                {
+                    foreach (KeyChange change in update.Changes)
+                    {
+                        await onChanged(change.Entry).ConfigureAwait(false);
+                    }
+
+                    revision = update.Revision;
+                }
+            }
+            catch (RaftStoreException exception) when (exception.Code == RaftStoreErrorCode.Compacted)
+            {
+                cache.Telemetry.MissedChanges(revision);
+                hasGap = true;
+            }
+            catch (Exception exception) when (exception is ObjectDisposedException || stopping.IsCancellationRequested)
+            {
+                return;
+            }
+            catch (Exception exception)
+            {
+                cache.Telemetry.Failed("watch", exception);
+                await Task.Delay(RetryDelay, stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            }
+        }
+    }
+
+    private Task OnEntryChangedAsync(StoreEntry entry)
+    {
+        copies.Invalidate(cache.Keys.CacheKey(entry.Key));
+        return Task.CompletedTask;
+    }
+
+    private Task OnTagChangedAsync(StoreEntry tag) => CacheEntry.Decode(tag.Value) is { } removal && removal.Writer != cache.WriterId
+        ? copies.InvalidateTagAsync(cache.Keys.CacheKey(tag.Key)[HybridPayload.TagKeyPrefix.Length..]) : Task.CompletedTask;
+}

@@ -1,0 +1,71 @@
+using Microsoft.Extensions.Caching.Hybrid;
+using Microsoft.Extensions.Caching.Memory;
+
+namespace RaftStore.Caching;
+
+/// <summary>Invalidates the copies that a HybridCache keeps in memory, without changing the store. Thread-safe.</summary>
+/// <remarks>A call can read an old value, and save its copy only after the key was invalidated. So each invalidation raises the key's version, and a call
+/// evicts its copy if the version changed meanwhile.</remarks>
+internal sealed class LocalCopies(HybridCache hybrid, IMemoryCache memory, RaftStoreCache cache)
+{
+    // Keys share these counters. A collision only costs another read.
+    private readonly long[] _versions = new long[4096];
+
+    public long VersionOf(string key) => Volatile.Read(ref Version(key));
+
+    /// <summary>Call this after a call that may have saved a copy, with the version from before the call.</summary>
+    /// <param name="hasFailed">Whether the call threw. Callers that joined it later may still save the copy, so they must see a new version too.</param>
+    public void EvictIfChanged(string key, long version, bool hasFailed)
+    {
+        // A watch cannot name a key that is stored under its hash, so such a key keeps no copy.
+        if (key is null || (VersionOf(key) == version && key.Length <= CacheKeys.MaxPlainChars))
+        {
+            return;
+        }
+
+        if (hasFailed)
+        {
+            Interlocked.Increment(ref Version(key));
+        }
+
+        memory.Remove(key);
+    }
+
+    public void Invalidate(string key)
+    {
+        Interlocked.Increment(ref Version(key));
+        memory.Remove(key);
+    }
+
+    /// <summary>Makes this instance ignore all values with the tag that were created until now, also those in the store.</summary>
+    public async Task InvalidateTagAsync(string tag)
+    {
+        cache.IsReplaying.Value = true; // Ends with this method.
+        await hybrid.RemoveByTagAsync(tag).ConfigureAwait(false);
+    }
+
+    public async Task InvalidateAllAsync()
+    {
+        for (int i = 0; i < _versions.Length; i++)
+        {
+            Interlocked.Increment(ref _versions[i]);
+        }
+
+        if (memory is not MemoryCache listable)
+        {
+            await InvalidateTagAsync(HybridPayload.WildcardTag).ConfigureAwait(false);
+            return;
+        }
+
+        // The application shares this memory cache. HybridCache's entries are those whose type it defines.
+        foreach (object key in listable.Keys)
+        {
+            if (memory.TryGetValue(key, out object? value) && value?.GetType().Assembly == hybrid.GetType().Assembly)
+            {
+                memory.Remove(key);
+            }
+        }
+    }
+
+    private ref long Version(string key) => ref _versions[string.GetHashCode(key.AsSpan()) & (_versions.Length - 1)];
+}

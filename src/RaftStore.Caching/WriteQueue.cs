@@ -1,0 +1,115 @@
+using System.Diagnostics.CodeAnalysis;
+
+namespace RaftStore.Caching;
+
+/// <summary>Sends the writes of each key one at a time, in order. Writes of different keys run in parallel. Thread-safe.</summary>
+/// <remarks>Every write replaces the whole entry, so a newer write also replaces one that is still waiting, and both callers get its result. A key
+/// therefore has at most two writes, and no caller waits longer than two of the client's timeouts.</remarks>
+[SuppressMessage("Usage", "VSTHRD003", Justification = "The tasks run on the thread pool, and capture no synchronization context.")]
+internal sealed class WriteQueue(TimeProvider clock)
+{
+    /// <summary>A late write usually comes microseconds after the write that outdates it. This many keys cover a second at a high write rate.</summary>
+    private const int MaxRecentKeys = 10_000;
+
+    private readonly object _gate = new();
+    private readonly Dictionary<string, Write> _lastWrites = [];
+
+    // The time of each key's newest write, in two generations. When the current one is full, the previous one is dropped.
+    private Dictionary<string, long> _recentTicks = [];
+    private Dictionary<string, long> _previousTicks = [];
+
+    /// <summary>Queues a write. It cannot be cancelled, because the next write could then overtake it.</summary>
+    /// <param name="beganTicks">When the operation behind the write began, in UTC ticks; null for now. The write is skipped if a newer one was queued.</param>
+    public Task EnqueueAsync(string key, Func<Task> send, long? beganTicks)
+    {
+        Write? previous;
+        Write write;
+        lock (_gate)
+        {
+            _lastWrites.TryGetValue(key, out previous);
+            if (!TryRecord(key, beganTicks))
+            {
+                return previous?.Done.Task ?? Task.CompletedTask;
+            }
+
+            if (previous is { IsStarted: false })
+            {
+                previous.Send = send;
+                return previous.Done.Task;
+            }
+
+            _lastWrites[key] = write = new Write { Send = send };
+        }
+
+        _ = RunAsync(key, write, previous?.Done.Task ?? Task.CompletedTask);
+        return write.Done.Task;
+    }
+
+    /// <summary>Waits until the writes that are now queued for this key have succeeded or failed.</summary>
+    public async Task DrainAsync(string key, CancellationToken cancellationToken)
+    {
+        Task last;
+        lock (_gate)
+        {
+            last = _lastWrites.GetValueOrDefault(key)?.Done.Task ?? Task.CompletedTask;
+        }
+
+        await last.WaitAsync(cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        cancellationToken.ThrowIfCancellationRequested();
+    }
+
+    private bool TryRecord(string key, long? beganTicks)
+    {
+        // If the newest write seems to be in the future, the clock was set back, and the times cannot be compared.
+        long now = clock.GetUtcNow().UtcTicks;
+        if ((_recentTicks.TryGetValue(key, out long newest) || _previousTicks.TryGetValue(key, out newest)) && beganTicks < newest && newest <= now)
+        {
+            return false;
+        }
+
+        if (_recentTicks.Count == MaxRecentKeys)
+        {
+            (_previousTicks, _recentTicks) = (_recentTicks, []);
+        }
+
+        _recentTicks[key] = beganTicks ?? now;
+        return true;
+    }
+
+    private async Task RunAsync(string key, Write write, Task previous)
+    {
+        await previous.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        lock (_gate)
+        {
+            write.IsStarted = true;
+        }
+
+        try
+        {
+            await write.Send().ConfigureAwait(false);
+            write.Done.SetResult();
+        }
+        catch (Exception exception)
+        {
+            write.Done.SetException(exception);
+            _ = write.Done.Task.Exception; // Marks it observed: all callers may have stopped waiting.
+        }
+
+        lock (_gate)
+        {
+            if (_lastWrites.GetValueOrDefault(key) == write)
+            {
+                _lastWrites.Remove(key);
+            }
+        }
+    }
+
+    private sealed class Write
+    {
+        public required Func<Task> Send { get; set; }
+
+        public bool IsStarted { get; set; }
+
+        public TaskCompletionSource Done { get; } = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    }
+}

@@ -1,0 +1,30 @@
+using System.Runtime.InteropServices;
+using System.Security.Cryptography;
+using System.Text;
+
+namespace RaftStore.DistributedLock;
+
+/// <summary>Maps any string to a lock name that the store accepts. Different strings get different names.</summary>
+internal static class LockNames
+{
+    /// <summary>The store's limit.</summary>
+    private const int MaxNameBytes = 1024;
+
+    /// <summary>Starts a hashed name. A name that starts with this text is hashed too, so that it cannot equal the hash of another.</summary>
+    private const string HashMarker = "sha256:";
+
+    public static string ToStoreName(string prefix, string name)
+    {
+        string plain = prefix + name;
+        bool isUsable = plain.Length > 0 && IsValidText(plain, MaxNameBytes) && !name.StartsWith(HashMarker, StringComparison.Ordinal);
+        return isUsable ? plain : prefix + HashMarker + Convert.ToHexString(SHA256.HashData(MemoryMarshal.AsBytes(name.AsSpan())));
+    }
+
+    /// <summary>False if the text is too long, or has a zero, an unpaired surrogate, or a segment "." or "..", which URL parsers remove.</summary>
+    public static bool IsValidText(string text, int maxBytes)
+    {
+        byte[] bytes = Encoding.UTF8.GetBytes(text);
+        return bytes.Length <= maxBytes && !text.Contains('\0', StringComparison.Ordinal) && Encoding.UTF8.GetString(bytes) == text
+            && !text.Split('/').Any(segment => segment is "." or "..");
+    }
+}

@@ -1,0 +1,67 @@
+using System.Diagnostics.CodeAnalysis;
+using Medallion.Threading;
+using RaftStore.Client;
+
+namespace RaftStore.DistributedLock;
+
+/// <summary>A lock that this process holds. It is renewed until the handle or the client is disposed of. Thread-safe.</summary>
+public sealed class RaftStoreDistributedLockHandle : IDistributedSynchronizationHandle
+{
+    private readonly ILockHandle _held;
+
+    // The client's token is also cancelled by a release, which this interface forbids. The source has no timer, so it needs no disposal.
+    private readonly CancellationTokenSource _lost = new();
+    private volatile bool _isDisposed;
+
+    internal RaftStoreDistributedLockHandle(ILockHandle held)
+    {
+        _held = held;
+        held.Lost.UnsafeRegister(_ => OnLost(), null);
+    }
+
+    /// <summary>Binds a write to this lock: pass it to <c>Txn().Fenced</c> or set <see cref="PutOptions.Fence"/>. The store refuses the write if the lock
+    /// has been lost or released. This stops even a process that was paused, and has not noticed the loss yet.</summary>
+    public Fence Fence => _held.Fence;
+
+    /// <summary>A number that is higher for each later holder of the lock. Another system can store it, and refuse writes with a lower one.</summary>
+    public long FencingToken => _held.Fence.Token;
+
+    /// <summary>Cancelled before anybody else can get the lock, if it cannot be renewed or the client is disposed of. If an operator revokes the lock, the
+    /// token is cancelled at the next renewal. Disposing of this handle does not cancel it.</summary>
+    /// <exception cref="ObjectDisposedException">The handle was disposed of.</exception>
+    public CancellationToken HandleLostToken
+    {
+        get
+        {
+            ObjectDisposedException.ThrowIf(_isDisposed, this);
+
+            // Reading Lost checks the clock, so the result is right even if a pause has delayed the timers.
+            if (_held.Lost.IsCancellationRequested && !_isDisposed)
+            {
+                _ = _lost.CancelAsync();
+            }
+
+            return _lost.Token;
+        }
+    }
+
+    /// <summary>Releases the lock. This can be repeated, and never throws. If the cluster cannot be reached, the lock expires instead.</summary>
+    public ValueTask DisposeAsync()
+    {
+        _isDisposed = true;
+        return _held.DisposeAsync();
+    }
+
+    /// <inheritdoc cref="DisposeAsync"/>
+    [SuppressMessage("Usage", "VSTHRD002", Justification = "No await below this captures a synchronization context.")]
+    public void Dispose() => DisposeAsync().AsTask().GetAwaiter().GetResult();
+
+    private void OnLost()
+    {
+        // The callbacks run on the client's thread for this loss, so a starved thread pool does not delay them.
+        if (!_isDisposed)
+        {
+            _lost.Cancel();
+        }
+    }
+}

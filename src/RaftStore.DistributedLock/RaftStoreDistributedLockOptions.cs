@@ -1,0 +1,46 @@
+using System.Text;
+using Microsoft.Extensions.Options;
+
+namespace RaftStore.DistributedLock;
+
+/// <summary>The options of a <see cref="RaftStoreDistributedLockProvider"/>.</summary>
+public sealed class RaftStoreDistributedLockOptions
+{
+    /// <summary>Leaves enough of the store's 1,024 bytes for a hashed name.</summary>
+    private const int MaxPrefixBytes = 512;
+
+    /// <summary>The client's limit.</summary>
+    private const int MaxOwnerBytes = 900;
+
+    /// <summary>Precedes every lock's name in the store; at most 512 bytes of UTF-8. The user needs permission to write keys with this prefix. The default is
+    /// empty, so a name means the same lock as in <c>IRaftStoreClient.Locks</c> and <c>kvctl lock</c>.</summary>
+    public string KeyPrefix { get; set; } = "";
+
+    /// <summary>How long a lock outlives a dead holder; from a second to a day. The default is 10 seconds. With less than 3 seconds, a holder may lose its
+    /// lock when the store's leader fails.</summary>
+    public TimeSpan Ttl { get; set; } = TimeSpan.FromSeconds(10);
+
+    /// <summary>A label that operators see, such as a host name; at most 900 bytes of UTF-8. Holders with the same label still exclude each other.</summary>
+    public string? Owner { get; set; }
+
+    /// <summary>The service key of the <c>IRaftStoreClient</c> that <c>AddRaftStoreDistributedLock</c> uses; null for the client without a key.</summary>
+    public object? ClientKey { get; set; }
+
+    /// <summary>Describes the first invalid option; null if all are valid.</summary>
+    internal string? FindError()
+    {
+        string? error =
+            KeyPrefix is null || !LockNames.IsValidText(KeyPrefix, MaxPrefixBytes)
+                ? $"{nameof(KeyPrefix)} must have at most {MaxPrefixBytes} bytes of UTF-8, no zero byte, and no segment '.' or '..'"
+            : Ttl < TimeSpan.FromSeconds(1) || Ttl > TimeSpan.FromDays(1) ? $"{nameof(Ttl)} is {Ttl}, but must be between a second and a day"
+            : Encoding.UTF8.GetByteCount(Owner ?? "") > MaxOwnerBytes ? $"{nameof(Owner)} must have at most {MaxOwnerBytes} bytes of UTF-8"
+            : null;
+        return error is null ? null : $"{nameof(RaftStoreDistributedLockOptions)}.{error}.";
+    }
+
+    internal sealed class Validator : IValidateOptions<RaftStoreDistributedLockOptions>
+    {
+        public ValidateOptionsResult Validate(string? name, RaftStoreDistributedLockOptions options) =>
+            options.FindError() is { } error ? ValidateOptionsResult.Fail(error) : ValidateOptionsResult.Success;
+    }
+}
