@@ -1,0 +1,16 @@
+using System.Globalization;
+
+namespace RaftStore.Orleans;
+
+/// <summary>An ETag is a key's mod revision in decimal. Revisions are never reused, not even after a deletion or a restore.</summary>
+internal static class ETags
+{
+    /// <summary>No key ever has this revision.</summary>
+    private const long Unreachable = long.MaxValue;
+
+    public static string Of(long revision) => revision.ToString(CultureInfo.InvariantCulture);
+
+    /// <summary>The revision that a write must find. Without an ETag that is 0, which means no key. Another provider's ETag matches nothing.</summary>
+    public static long ToRevision(string? etag) =>
+        string.IsNullOrEmpty(etag) ? 0 : long.TryParse(etag, NumberStyles.None, CultureInfo.InvariantCulture, out long revision) ? revision : Unreachable;
+}

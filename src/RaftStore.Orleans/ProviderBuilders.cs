@@ -1,0 +1,67 @@
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Providers;
+using Orleans.Storage;
+using RaftStore.Orleans;
+
+// These let the configuration select a provider with "ProviderType": "RaftStore". Aspire derives the same name from RaftStoreResource.
+[assembly: RegisterProvider("RaftStore", "Clustering", "Silo", typeof(ClusteringProviderBuilder))]
+[assembly: RegisterProvider("RaftStore", "Clustering", "Client", typeof(ClusteringProviderBuilder))]
+[assembly: RegisterProvider("RaftStore", "Reminders", "Silo", typeof(ReminderProviderBuilder))]
+[assembly: RegisterProvider("RaftStore", "GrainStorage", "Silo", typeof(GrainStorageProviderBuilder))]
+
+namespace RaftStore.Orleans;
+
+internal sealed class ClusteringProviderBuilder : IProviderBuilder<ISiloBuilder>, IProviderBuilder<IClientBuilder>
+{
+    public void Configure(ISiloBuilder builder, string? name, IConfigurationSection configurationSection) =>
+        builder.UseRaftStoreClustering(ProviderSection.Read(configurationSection));
+
+    public void Configure(IClientBuilder builder, string? name, IConfigurationSection configurationSection) =>
+        builder.UseRaftStoreClustering(ProviderSection.Read(configurationSection));
+}
+
+internal sealed class ReminderProviderBuilder : IProviderBuilder<ISiloBuilder>
+{
+    public void Configure(ISiloBuilder builder, string? name, IConfigurationSection configurationSection) =>
+        builder.UseRaftStoreReminderService(ProviderSection.Read(configurationSection));
+}
+
+internal sealed class GrainStorageProviderBuilder : IProviderBuilder<ISiloBuilder>
+{
+    private const string SerializerKey = "SerializerKey";
+
+    public void Configure(ISiloBuilder builder, string? name, IConfigurationSection configurationSection)
+    {
+        builder.AddRaftStoreGrainStorage(name!, ProviderSection.Read(configurationSection, SerializerKey));
+        if (configurationSection[SerializerKey] is { Length: > 0 } key)
+        {
+            builder.Services.AddOptions<RaftStoreGrainStorageOptions>(name).Configure<IServiceProvider>((options, services) =>
+                options.GrainStorageSerializer = services.GetKeyedService<IGrainStorageSerializer>(key) ?? throw new OrleansConfigurationException(
+                    $"{configurationSection.Path}:{SerializerKey} is '{key}', but no {nameof(IGrainStorageSerializer)} has that key."));
+        }
+    }
+}
+
+/// <summary>A provider's section of the configuration.</summary>
+internal static class ProviderSection
+{
+    /// <summary>The name that all Orleans providers use for the key of their client. Aspire sets it.</summary>
+    private const string ServiceKey = "ServiceKey";
+
+    /// <exception cref="OrleansConfigurationException">The section has an unknown setting.</exception>
+    public static Action<RaftStoreProviderOptions> Read(IConfigurationSection section, params string[] otherSettings)
+    {
+        string[] known = ["ProviderType", nameof(RaftStoreProviderOptions.KeyPrefix), ServiceKey, .. otherSettings];
+        if (section.GetChildren().FirstOrDefault(setting => !known.Contains(setting.Key, StringComparer.OrdinalIgnoreCase)) is { } unknown)
+        {
+            throw new OrleansConfigurationException($"{unknown.Path} is not a setting of RaftStore's provider. Its settings are {string.Join(", ", known)}.");
+        }
+
+        return options =>
+        {
+            options.KeyPrefix = section[nameof(options.KeyPrefix)] ?? options.KeyPrefix;
+            options.ClientKey = section[ServiceKey] is { Length: > 0 } key ? key : options.ClientKey;
+        };
+    }
+}

@@ -1,0 +1,74 @@
+using Orleans.Configuration;
+using Orleans.Serialization.Serializers;
+using Orleans.Storage;
+
+namespace RaftStore.Orleans;
+
+/// <summary>The grain state of one service, at <c>state/SERVICE/GRAIN-TYPE/GRAIN-KEY/STATE-NAME</c>. The value is the serializer's output.</summary>
+/// <remarks><see cref="InconsistentStateException"/> always means that nothing was written. A write with an unknown outcome throws another exception and
+/// keeps the old ETag. If that write was applied, the next one conflicts, and Orleans reactivates the grain from the store.</remarks>
+internal sealed class RaftStoreGrainStorage(
+    IRaftStoreClient client, Keyspace keys, ClusterOptions cluster, IGrainStorageSerializer serializer, IActivatorProvider activators)
+    : IGrainStorage, ILifecycleParticipant<ISiloLifecycle>
+{
+    private readonly Keyspace _states = keys["state"][cluster.ServiceId];
+
+    public void Participate(ISiloLifecycle observer) =>
+        observer.Subscribe<RaftStoreGrainStorage>(ServiceLifecycleStage.ApplicationServices, starting => client.CheckAccessAsync(_states, starting));
+
+    public async Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState, CancellationToken cancellationToken)
+    {
+        StoreBytes key = _states.Of(grainId).Key(stateName);
+        if (await client.GetAsync(key, cancellationToken).ForOrleans(key) is not { } stored)
+        {
+            Reset(grainState);
+            return;
+        }
+
+        // The state comes first: if it cannot be deserialized, the grain must not get an ETag that lets it overwrite the stored state.
+        grainState.State = serializer.Deserialize<T>(stored.Value.Memory);
+        (grainState.ETag, grainState.RecordExists) = (ETags.Of(stored.ModRevision), true);
+    }
+
+    public async Task WriteStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState, CancellationToken cancellationToken)
+    {
+        StoreBytes key = _states.Of(grainId).Key(stateName);
+        PutOptions options = new() { Condition = WriteCondition.IfRevision(ETags.ToRevision(grainState.ETag)) };
+        PutResult put = await client.PutAsync(key, serializer.Serialize(grainState.State).ToMemory(), options, cancellationToken).ForOrleans(key);
+        if (!put.Applied)
+        {
+            throw Conflict(key, put.CurrentModRevision, grainState.ETag);
+        }
+
+        (grainState.ETag, grainState.RecordExists) = (ETags.Of(put.Revision), true);
+    }
+
+    public async Task ClearStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState, CancellationToken cancellationToken)
+    {
+        StoreBytes key = _states.Of(grainId).Key(stateName);
+        DeleteOptions options = new() { Condition = WriteCondition.IfRevision(ETags.ToRevision(grainState.ETag)) };
+        DeleteResult deletion = await client.DeleteAsync(key, options, cancellationToken).ForOrleans(key);
+        if (!deletion.Applied)
+        {
+            throw Conflict(key, deletion.CurrentModRevision, grainState.ETag);
+        }
+
+        Reset(grainState);
+    }
+
+    public Task ReadStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
+        ReadStateAsync(stateName, grainId, grainState, CancellationToken.None);
+
+    public Task WriteStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
+        WriteStateAsync(stateName, grainId, grainState, CancellationToken.None);
+
+    public Task ClearStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
+        ClearStateAsync(stateName, grainId, grainState, CancellationToken.None);
+
+    private static InconsistentStateException Conflict(StoreBytes key, long? storedRevision, string? etag) => new(
+        $"The grain state at '{key}' has changed since this activation read it. Nothing was written.",
+        storedEtag: storedRevision is long revision and > 0 ? ETags.Of(revision) : null, currentEtag: etag);
+
+    private void Reset<T>(IGrainState<T> grainState) =>
+        (grainState.State, grainState.ETag, grainState.RecordExists) = (activators.GetActivator<T>().Create(), null, false);
+}

@@ -1,0 +1,132 @@
+using Orleans.Configuration;
+
+namespace RaftStore.Orleans;
+
+/// <summary>The membership table of one Orleans cluster. One listing reads it, and one transaction changes a row and the version.</summary>
+/// <remarks><code>
+/// clusters/SERVICE/CLUSTER/version              the table's version; a missing key is version 0
+/// clusters/SERVICE/CLUSTER/silos/ADDRESS        a SiloRow
+/// clusters/SERVICE/CLUSTER/heartbeats/ADDRESS   the silo's last heartbeat. It has its own key, so that it changes no ETag
+/// </code></remarks>
+internal sealed class RaftStoreMembershipTable : IMembershipTable
+{
+    private readonly IRaftStoreClient _client;
+    private readonly Keyspace _clusters;
+    private readonly Keyspace _table;
+    private readonly Keyspace _silos;
+    private readonly Keyspace _heartbeats;
+    private readonly StoreBytes _version;
+
+    public RaftStoreMembershipTable(IRaftStoreClient client, Keyspace keys, ClusterOptions cluster)
+    {
+        _client = client;
+        _clusters = keys["clusters"][cluster.ServiceId];
+        _table = _clusters[cluster.ClusterId];
+        (_version, _silos, _heartbeats) = (_table.Key("version"), _table["silos"], _table["heartbeats"]);
+    }
+
+    public Task InitializeMembershipTableAsync(bool tryInitTableVersion, CancellationToken cancellationToken = default) =>
+        _client.CheckAccessAsync(_table, cancellationToken);
+
+    public async Task<MembershipTableData> ReadAllAsync(CancellationToken cancellationToken = default) =>
+        Parse(await ListAsync(cancellationToken).ConfigureAwait(false));
+
+    public async Task<MembershipTableData> ReadRowAsync(SiloAddress key, CancellationToken cancellationToken = default)
+    {
+        TxnResult read = await _client.Txn().Get(_version).Get(RowKey(key)).Get(HeartbeatKey(key)).CommitAsync(cancellationToken).ForOrleans(RowKey(key));
+        return Parse(read.Operations.SelectMany(operation => operation.Entries).ToDictionary(entry => entry.Key));
+    }
+
+    public Task<bool> InsertRowAsync(MembershipEntry entry, TableVersion tableVersion, CancellationToken cancellationToken = default) =>
+        WriteRowAsync(_client.Txn().IfAbsent(RowKey(entry.SiloAddress)), entry, tableVersion, cancellationToken);
+
+    public Task<bool> UpdateRowAsync(MembershipEntry entry, string etag, TableVersion tableVersion, CancellationToken cancellationToken = default)
+    {
+        StoreBytes row = RowKey(entry.SiloAddress);
+        return WriteRowAsync(_client.Txn().IfExists(row).IfRevision(row, ETags.ToRevision(etag)), entry, tableVersion, cancellationToken);
+    }
+
+    public async Task UpdateIAmAliveAsync(MembershipEntry entry, CancellationToken cancellationToken = default)
+    {
+        StoreBytes key = HeartbeatKey(entry.SiloAddress);
+        await _client.PutAsync(key, entry.IAmAliveTime, RowJson.Default.DateTime, cancellationToken).ForOrleans(key);
+    }
+
+    /// <summary>Deletes the dead silos without a start, heartbeat or vote since <paramref name="beforeDate"/>. The table's version does not change.</summary>
+    public async Task CleanupDefunctSiloEntriesAsync(DateTimeOffset beforeDate, CancellationToken cancellationToken = default)
+    {
+        Dictionary<StoreBytes, StoreEntry> table = await ListAsync(cancellationToken).ConfigureAwait(false);
+        IEnumerable<StoreBytes> defunct = Parse(table).Members.Select(member => member.Item1)
+            .Where(silo => silo.Status == SiloStatus.Dead && LastUpdate(silo) < beforeDate.UtcDateTime).Select(silo => RowKey(silo.SiloAddress));
+
+        // A silo that was paused for long can send a heartbeat after its row was deleted.
+        IEnumerable<StoreBytes> orphaned = table.Keys.Where(_heartbeats.Contains).Select(key => _heartbeats.Translate(key, _silos))
+            .Where(row => !table.ContainsKey(row));
+
+        foreach (StoreBytes row in defunct.Concat(orphaned))
+        {
+            StoreBytes heartbeat = _silos.Translate(row, _heartbeats);
+            await _client.Txn().IfRevision(row, RevisionOf(row)).IfRevision(heartbeat, RevisionOf(heartbeat)).Delete(row).Delete(heartbeat)
+                .CommitAsync(cancellationToken).ForOrleans(row);
+        }
+
+        long RevisionOf(StoreBytes key) => table.GetValueOrDefault(key)?.ModRevision ?? 0;
+    }
+
+    public async Task DeleteMembershipTableEntriesAsync(string clusterId, CancellationToken cancellationToken = default) =>
+        await _client.DeleteRangeAsync(_clusters[clusterId].All, options: null, cancellationToken).ForOrleans(_clusters[clusterId].Prefix);
+
+    // These eight are obsolete, but the interface still requires them.
+    Task IMembershipTable.InitializeMembershipTable(bool tryInitTableVersion) => InitializeMembershipTableAsync(tryInitTableVersion);
+
+    Task<MembershipTableData> IMembershipTable.ReadAll() => ReadAllAsync();
+
+    Task<MembershipTableData> IMembershipTable.ReadRow(SiloAddress key) => ReadRowAsync(key);
+
+    Task<bool> IMembershipTable.InsertRow(MembershipEntry entry, TableVersion tableVersion) => InsertRowAsync(entry, tableVersion);
+
+    Task<bool> IMembershipTable.UpdateRow(MembershipEntry entry, string etag, TableVersion tableVersion) => UpdateRowAsync(entry, etag, tableVersion);
+
+    Task IMembershipTable.UpdateIAmAlive(MembershipEntry entry) => UpdateIAmAliveAsync(entry);
+
+    Task IMembershipTable.CleanupDefunctSiloEntries(DateTimeOffset beforeDate) => CleanupDefunctSiloEntriesAsync(beforeDate);
+
+    Task IMembershipTable.DeleteMembershipTableEntries(string clusterId) => DeleteMembershipTableEntriesAsync(clusterId);
+
+    private static DateTime LastUpdate(MembershipEntry silo) =>
+        (silo.SuspectTimes ?? []).Select(vote => vote.Item2).Append(silo.StartTime).Append(silo.IAmAliveTime).Max();
+
+    private StoreBytes RowKey(SiloAddress silo) => _silos.Key(silo.ToParsableString());
+
+    private StoreBytes HeartbeatKey(SiloAddress silo) => _heartbeats.Key(silo.ToParsableString());
+
+    private async Task<Dictionary<StoreBytes, StoreEntry>> ListAsync(CancellationToken cancellationToken) =>
+        (await _client.ListAsync(_table.All, cancellationToken).ForOrleans(_table.Prefix)).Entries.ToDictionary(entry => entry.Key);
+
+    private async Task<bool> WriteRowAsync(TxnBuilder conditions, MembershipEntry entry, TableVersion next, CancellationToken cancellationToken)
+    {
+        StoreBytes row = RowKey(entry.SiloAddress);
+        TxnResult result = await conditions.IfRevision(_version, ETags.ToRevision(next.VersionEtag))
+            .Put(_version, next.Version, RowJson.Default.Int32).Put(row, SiloRow.Of(entry), RowJson.Default.SiloRow)
+            .CommitAsync(cancellationToken).ForOrleans(row);
+        return result.Succeeded;
+    }
+
+    private MembershipTableData Parse(Dictionary<StoreBytes, StoreEntry> table)
+    {
+        List<Tuple<MembershipEntry, string>> members = [];
+        foreach (StoreEntry row in table.Values.Where(entry => _silos.Contains(entry.Key)))
+        {
+            MembershipEntry silo = row.As(RowJson.Default.SiloRow).Value.ToEntry();
+            if (table.GetValueOrDefault(HeartbeatKey(silo.SiloAddress))?.As(RowJson.Default.DateTime).Value is { } heartbeat && heartbeat > silo.IAmAliveTime)
+            {
+                silo.IAmAliveTime = heartbeat;
+            }
+
+            members.Add(Tuple.Create(silo, ETags.Of(row.ModRevision)));
+        }
+
+        Entry<int>? version = table.GetValueOrDefault(_version)?.As(RowJson.Default.Int32);
+        return new MembershipTableData(members, new TableVersion(version?.Value ?? 0, ETags.Of(version?.ModRevision ?? 0)));
+    }
+}

@@ -1,0 +1,85 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Options;
+using Orleans.Configuration;
+using Orleans.Messaging;
+using Orleans.Providers;
+using Orleans.Runtime.Hosting;
+using Orleans.Serialization.Serializers;
+using Orleans.Storage;
+using RaftStore.Orleans;
+
+namespace Orleans.Hosting;
+
+/// <summary>Adds RaftStore's providers to Orleans. They use the <see cref="IRaftStoreClient"/> of the host's services.</summary>
+/// <remarks>The host fails to start with <see cref="OrleansConfigurationException"/> if an option is invalid, the client is not registered, or the store
+/// does not let it read the provider's keys. Later failures throw <see cref="RaftStoreProviderException"/>.</remarks>
+public static class RaftStoreOrleansExtensions
+{
+    /// <summary>Keeps the cluster's membership table in RaftStore, below <c>orleans/clusters/SERVICE-ID/CLUSTER-ID/</c> by default.</summary>
+    public static ISiloBuilder UseRaftStoreClustering(this ISiloBuilder builder, Action<RaftStoreClusteringOptions>? configure = null)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        builder.Services.Configure(configure ?? Keep).AddSingleton<IMembershipTable>(CreateMembershipTable);
+        return builder;
+    }
+
+    /// <summary>Finds the silos' gateways in the membership table. The client needs only the permission to read it.</summary>
+    public static IClientBuilder UseRaftStoreClustering(this IClientBuilder builder, Action<RaftStoreClusteringOptions>? configure = null)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        builder.Services.Configure(configure ?? Keep).AddSingleton<IGatewayListProvider>(services =>
+            new RaftStoreGatewayListProvider(CreateMembershipTable(services), services.GetRequiredService<IOptions<GatewayOptions>>().Value));
+        return builder;
+    }
+
+    /// <summary>Enables reminders, and keeps them in RaftStore, below <c>orleans/reminders/SERVICE-ID/</c> by default.</summary>
+    public static ISiloBuilder UseRaftStoreReminderService(this ISiloBuilder builder, Action<RaftStoreReminderOptions>? configure = null)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        builder.AddReminders().Services.Configure(configure ?? Keep).AddSingleton<IReminderTable>(services =>
+        {
+            RaftStoreReminderOptions options = services.GetRequiredService<IOptions<RaftStoreReminderOptions>>().Value;
+            (IRaftStoreClient client, Keyspace keys) = options.Resolve(services, "RaftStore's reminder service");
+            return new RaftStoreReminderTable(client, keys, ClusterOf(services));
+        });
+        return builder;
+    }
+
+    /// <summary>Adds the grain storage provider for state that names no provider. See <see cref="AddRaftStoreGrainStorage"/>.</summary>
+    public static ISiloBuilder AddRaftStoreGrainStorageAsDefault(this ISiloBuilder builder, Action<RaftStoreGrainStorageOptions>? configure = null) =>
+        builder.AddRaftStoreGrainStorage(ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME, configure);
+
+    /// <summary>Adds a named grain storage provider, which keeps state below <c>orleans/state/SERVICE-ID/</c> by default. Clearing a state deletes its key.
+    /// A serialized state must fit into one value of the store, whose default limit is 1.5 MiB.</summary>
+    /// <exception cref="ArgumentException">The name is empty.</exception>
+    public static ISiloBuilder AddRaftStoreGrainStorage(this ISiloBuilder builder, string name, Action<RaftStoreGrainStorageOptions>? configure = null)
+    {
+        ArgumentNullException.ThrowIfNull(builder);
+        ArgumentException.ThrowIfNullOrWhiteSpace(name);
+        builder.Services.TryAddEnumerable(ServiceDescriptor.Transient<
+            IPostConfigureOptions<RaftStoreGrainStorageOptions>, DefaultStorageProviderSerializerOptionsConfigurator<RaftStoreGrainStorageOptions>>());
+        builder.Services.Configure(name, configure ?? Keep).AddGrainStorage(name, CreateGrainStorage);
+        return builder;
+    }
+
+    private static void Keep(RaftStoreProviderOptions defaults)
+    {
+    }
+
+    private static ClusterOptions ClusterOf(IServiceProvider services) => services.GetRequiredService<IOptions<ClusterOptions>>().Value;
+
+    private static RaftStoreMembershipTable CreateMembershipTable(IServiceProvider services)
+    {
+        RaftStoreClusteringOptions options = services.GetRequiredService<IOptions<RaftStoreClusteringOptions>>().Value;
+        (IRaftStoreClient client, Keyspace keys) = options.Resolve(services, "RaftStore's clustering");
+        return new RaftStoreMembershipTable(client, keys, ClusterOf(services));
+    }
+
+    private static RaftStoreGrainStorage CreateGrainStorage(IServiceProvider services, string name)
+    {
+        RaftStoreGrainStorageOptions options = services.GetRequiredService<IOptionsMonitor<RaftStoreGrainStorageOptions>>().Get(name);
+        (IRaftStoreClient client, Keyspace keys) = options.Resolve(services, $"RaftStore's grain storage '{name}'");
+        return new RaftStoreGrainStorage(client, keys, ClusterOf(services), options.GrainStorageSerializer, services.GetRequiredService<IActivatorProvider>());
+    }
+}

@@ -1,0 +1,48 @@
+using Microsoft.Extensions.DependencyInjection;
+using Orleans.Storage;
+
+namespace RaftStore.Orleans;
+
+/// <summary>The options that all RaftStore providers for Orleans have.</summary>
+public abstract class RaftStoreProviderOptions
+{
+    private protected RaftStoreProviderOptions()
+    {
+    }
+
+    /// <summary>The start of every key; not empty. The default is <c>orleans/</c>. Providers may share a prefix.</summary>
+    public string KeyPrefix { get; set; } = "orleans/";
+
+    /// <summary>The key under which the <see cref="IRaftStoreClient"/> is registered. The default, null, selects the client without a key.
+    /// In Orleans' configuration, this option is called <c>ServiceKey</c>.</summary>
+    public object? ClientKey { get; set; }
+
+    /// <summary>Checks the options, and finds the client.</summary>
+    /// <param name="provider">What an error message calls the provider.</param>
+    /// <exception cref="OrleansConfigurationException">The prefix is empty, or the client is not registered.</exception>
+    internal (IRaftStoreClient Client, Keyspace Keys) Resolve(IServiceProvider services, string provider)
+    {
+        if (string.IsNullOrEmpty(KeyPrefix))
+        {
+            throw new OrleansConfigurationException($"{nameof(KeyPrefix)} of {provider} is empty. Use a prefix such as 'orleans/'.");
+        }
+
+        IRaftStoreClient? client = ClientKey is null ? services.GetService<IRaftStoreClient>() : services.GetKeyedService<IRaftStoreClient>(ClientKey);
+        return client is not null ? (client, new Keyspace(KeyPrefix)) : throw new OrleansConfigurationException(ClientKey is null
+            ? $"{provider} needs an {nameof(IRaftStoreClient)}. Call AddRaftStoreClient, or set {nameof(ClientKey)}."
+            : $"{provider} needs an {nameof(IRaftStoreClient)} with the key '{ClientKey}'. Call AddKeyedRaftStoreClient.");
+    }
+}
+
+/// <summary>The options of clustering. The silos and clients of one Orleans cluster must use the same prefix.</summary>
+public sealed class RaftStoreClusteringOptions : RaftStoreProviderOptions;
+
+/// <summary>The options of the reminder table.</summary>
+public sealed class RaftStoreReminderOptions : RaftStoreProviderOptions;
+
+/// <summary>The options of one grain storage provider. Its name is not part of the keys: providers with the same prefix share their data.</summary>
+public sealed class RaftStoreGrainStorageOptions : RaftStoreProviderOptions, IStorageProviderSerializerOptions
+{
+    /// <summary>Converts state to bytes. The default is the serializer that is registered under the provider's name, or else the silo's default.</summary>
+    public IGrainStorageSerializer GrainStorageSerializer { get; set; } = null!;
+}

@@ -1,0 +1,111 @@
+using System.Net;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.Extensions.Configuration;
+using Microsoft.Extensions.Hosting;
+using Orleans.Configuration;
+
+namespace RaftStore.Orleans.Tests.Silos;
+
+/// <summary>A real silo on real sockets, in this process, with its own client of the store.</summary>
+internal sealed class TestSilo : IFatalErrorHandler, IAsyncDisposable
+{
+    /// <summary>The entry of the request context that names the silo that sent a call.</summary>
+    public const string SenderKey = "sender";
+
+    private readonly CancellationTokenSource _killed = new();
+    private readonly RaftStoreTestLink _link;
+    private readonly IHost _host;
+    private Task? _stopped;
+
+    /// <param name="fromConfiguration">Whether the configuration selects the providers, rather than the code.</param>
+    public TestSilo(RaftStoreTestCluster store, string name, bool fromConfiguration = false)
+    {
+        (Name, _link) = (name, store.CreateLink());
+        HostApplicationBuilder builder = CreateBuilder(store, fromConfiguration ? ["Clustering", "Reminders", "GrainStorage:Default"] : []);
+        builder.AddRaftStoreClient("store", _link.Attach);
+        builder.Services.AddSingleton<IFatalErrorHandler>(this);
+        builder.UseOrleans(silo =>
+        {
+            if (!fromConfiguration)
+            {
+                silo.UseRaftStoreClustering().UseRaftStoreReminderService().AddRaftStoreGrainStorageAsDefault();
+            }
+
+            Configure(silo);
+        });
+        _host = builder.Build();
+    }
+
+    public string Name { get; }
+
+    public SiloAddress Address => _host.Services.GetRequiredService<ILocalSiloDetails>().SiloAddress;
+
+    public IMembershipTable Table => _host.Services.GetRequiredService<IMembershipTable>();
+
+    /// <summary>The error for which Orleans would have ended the process.</summary>
+    public string? FatalError { get; private set; }
+
+    /// <summary>A host whose configuration names the store, and selects RaftStore for these kinds of provider.</summary>
+    public static HostApplicationBuilder CreateBuilder(RaftStoreTestCluster store, string[] providers)
+    {
+        HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(settings: null);
+        builder.Configuration.AddInMemoryCollection(providers.Select(kind => KeyValuePair.Create($"Orleans:{kind}:ProviderType", (string?)"RaftStore")));
+        builder.Configuration["ConnectionStrings:store"] = store.ConnectionString;
+        return builder;
+    }
+
+    public Task StartAsync() => _host.StartAsync();
+
+    public Task StopAsync() => _stopped ??= _host.StopAsync();
+
+    /// <summary>Ends the silo like a crash. It first loses the store and all its connections, so it can tell nobody.</summary>
+    public void Kill()
+    {
+        _link.Cut();
+        _killed.Cancel();
+        _stopped ??= Task.Run(() => _host.StopAsync(_killed.Token));
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        Kill();
+
+        // Even a killed silo tries for two minutes to report its death.
+        _link.Restore();
+        await _stopped!.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        await ((IAsyncDisposable)_host).DisposeAsync();
+        _killed.Dispose();
+    }
+
+    bool IFatalErrorHandler.IsUnexpected(Exception exception) => true;
+
+    void IFatalErrorHandler.OnFatalException(object? sender, string? context, Exception? exception) => FatalError = $"{sender}: {context}: {exception}";
+
+    private void Configure(ISiloBuilder silo) => silo
+        .ConfigureEndpoints(IPAddress.Loopback, Ports.Next(), Ports.Next())
+        .Configure<ReminderOptions>(options => options.MinimumReminderPeriod = TimeSpan.FromSeconds(1))
+        .Configure<ClusterMembershipOptions>(options =>
+        {
+            // A stall of this process costs a healthy silo only one probe, because the silos that probe it stall too.
+            (options.ProbeTimeout, options.NumMissedProbesLimit) = (TimeSpan.FromSeconds(1), 4);
+            (options.IAmAliveTablePublishTimeout, options.NumMissedTableIAmAliveLimit) = (TimeSpan.FromSeconds(1), 120);
+        })
+        .Configure<SiloConnectionOptions>(options =>
+        {
+            options.ConfigureSiloInboundConnection(AbortWhenKilled);
+            options.ConfigureSiloOutboundConnection(AbortWhenKilled);
+            options.ConfigureGatewayInboundConnection(AbortWhenKilled);
+        })
+        .AddOutgoingGrainCallFilter(call =>
+        {
+            RequestContext.Set(SenderKey, Name);
+            return call.Invoke();
+        });
+
+    private void AbortWhenKilled(IConnectionBuilder connections) => connections.Use(next => async connection =>
+    {
+        await using CancellationTokenRegistration abort = _killed.Token.Register(connection.Abort);
+        _killed.Token.ThrowIfCancellationRequested();
+        await next(connection);
+    });
+}
