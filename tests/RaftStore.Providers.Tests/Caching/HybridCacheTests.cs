@@ -172,6 +172,21 @@ public sealed class HybridCacheTests(SingleNode node) : IClassFixture<SingleNode
     }
 
     [Fact]
+    public async Task SetAsync_WhileTheLeaderIsFrozen_ReachesTheOtherInstance()
+    {
+        await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync();
+        HybridCache writer = Start(client: cluster.CreateClient(options => options.Timeout = Eventually.Deadline));
+        HybridCache reader = Start(client: cluster.CreateClient());
+        await writer.SetAsync("k", "old");
+        await CopyAsync(writer, reader, "k");
+
+        (await cluster.WaitForLeaderAsync()).Freeze();
+        await writer.SetAsync("k", "new");
+
+        await Eventually.HoldsAsync("the new value arrives", async () => await ReadAsync(reader, "k") == "new");
+    }
+
+    [Fact]
     public void AddRaftStoreHybridCacheInvalidation_TooEarly_SaysWhatToCallFirst()
     {
         Exception error = Assert.Throws<InvalidOperationException>(new ServiceCollection().AddRaftStoreCache().AddRaftStoreHybridCacheInvalidation);

@@ -60,6 +60,24 @@ public sealed class RaftStoreLockTests(SingleNode node) : LockContractTests, ICl
     }
 
     [Fact]
+    public async Task HolderAndWaiter_WhenTheLeaderIsKilled_KeepTheirPlaces()
+    {
+        await using RaftStoreTestCluster cluster = await RaftStoreTestCluster.StartAsync();
+        RaftStoreClient client = cluster.CreateClient(options => options.Timeout = Eventually.Deadline);
+        RaftStoreDistributedLock job = new RaftStoreDistributedLockProvider(client, new() { Ttl = Eventually.Deadline * 2 }).CreateLock("job");
+        RaftStoreDistributedLockHandle held = await job.AcquireAsync();
+        Task<RaftStoreDistributedLockHandle> waiter = job.AcquireAsync(Eventually.Deadline).AsTask();
+
+        await (await cluster.WaitForLeaderAsync()).KillAsync();
+        await client.Txn().Fenced(held.Fence).Put("state", "1").CommitAsync(held.HandleLostToken);
+        Assert.False(waiter.IsCompleted);
+        await held.DisposeAsync();
+
+        await using RaftStoreDistributedLockHandle next = await waiter;
+        Assert.True(next.FencingToken > held.FencingToken);
+    }
+
+    [Fact]
     public async Task ClientDisposed_WhileHeld_ReportsTheLossToACallbackThatDisposesOfTheHandle()
     {
         RaftStoreClient client = node.Cluster.CreateClient();
