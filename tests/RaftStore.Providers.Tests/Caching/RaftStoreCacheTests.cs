@@ -54,6 +54,22 @@ public sealed class RaftStoreCacheTests(SingleNode node) : CacheContractTests, I
     }
 
     [Fact]
+    public async Task Refresh_OfASlidingEntry_RenewsItsLease()
+    {
+        await Cache.SetAsync("k", [1], new() { SlidingExpiration = Hour });
+        long lease = (await node.Client.GetAsync(_prefix + "e/k"))!.Lease;
+        await Eventually.HoldsAsync("the lease has aged", async () => await RemainingAsync() < Hour - TimeSpan.FromSeconds(1));
+
+        await Eventually.HoldsAsync("the lease is renewed", async () =>
+        {
+            await Cache.RefreshAsync("k");
+            return await RemainingAsync() > Hour;
+        });
+
+        async Task<TimeSpan?> RemainingAsync() => (await node.Client.Leases.GetAsync(lease))!.Remaining;
+    }
+
+    [Fact]
     public async Task SlidingExpiration_WithAnAbsoluteOne_NeverOutlivesIt()
     {
         IDistributedCache cache = NewCache(_clock);
