@@ -1,4 +1,5 @@
 using System.Text;
+using System.Text.Json.Serialization;
 
 namespace RaftStore.Client;
 
@@ -10,6 +11,7 @@ public readonly struct StoreBytes(ReadOnlyMemory<byte> bytes) : IEquatable<Store
     public ReadOnlyMemory<byte> Memory { get; } = bytes;
 
     /// <summary>The bytes.</summary>
+    [JsonIgnore] // JSON refuses a span. An endpoint that returned any result of this client would then break its whole web application.
     public ReadOnlySpan<byte> Span => Memory.Span;
 
     /// <summary>The number of bytes.</summary>
