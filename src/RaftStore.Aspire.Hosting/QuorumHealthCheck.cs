@@ -1,0 +1,37 @@
+using Aspire.Hosting;
+using Aspire.Hosting.ApplicationModel;
+using Microsoft.Extensions.Diagnostics.HealthChecks;
+
+namespace RaftStore.Aspire.Hosting;
+
+/// <summary>Healthy as soon as any node is ready, since a node is ready only with a quorum. So a stopped node does not block <c>WaitFor</c>.</summary>
+internal sealed class QuorumHealthCheck(RaftStoreResource cluster) : IHealthCheck
+{
+    /// <summary>The timeout ends the wait for a frozen node. It is longer than an election.</summary>
+    private static readonly HttpClient Http = new(new SocketsHttpHandler { UseProxy = false }) { Timeout = TimeSpan.FromSeconds(5) };
+
+    public async Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)
+    {
+        bool[] areReady = await Task.WhenAll(cluster.Nodes.Select(node => IsReadyAsync(node, cancellationToken))).ConfigureAwait(false);
+        int ready = areReady.Count(isReady => isReady);
+        return new HealthCheckResult(ready > 0 ? HealthStatus.Healthy : HealthStatus.Unhealthy, $"{ready} of {areReady.Length} nodes are ready.");
+    }
+
+    private static async Task<bool> IsReadyAsync(ExecutableResource node, CancellationToken cancellationToken)
+    {
+        if (node.GetEndpoint(RaftStoreResource.ClientEndpoint) is not { IsAllocated: true } endpoint)
+        {
+            return false;
+        }
+
+        try
+        {
+            using HttpResponseMessage response = await Http.GetAsync(new Uri(endpoint.Url + "/readyz"), cancellationToken).ConfigureAwait(false);
+            return response.IsSuccessStatusCode;
+        }
+        catch (Exception exception) when (exception is HttpRequestException or OperationCanceledException && !cancellationToken.IsCancellationRequested)
+        {
+            return false;
+        }
+    }
+}

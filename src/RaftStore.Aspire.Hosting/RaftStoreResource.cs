@@ -1,0 +1,29 @@
+using Aspire.Hosting.ApplicationModel;
+
+namespace RaftStore.Aspire.Hosting;
+
+/// <summary>A RaftStore cluster in an AppHost. It is healthy while it has a quorum.</summary>
+public sealed class RaftStoreResource : Resource, IResourceWithConnectionString
+{
+    internal const string ClientEndpoint = "http";
+    internal const string PeerEndpoint = "peer";
+
+    internal RaftStoreResource(string name)
+        : base(name)
+    {
+    }
+
+    /// <summary>The processes of the nodes, named <c>NAME-n1</c>, <c>NAME-n2</c> and so on. Empty when the application is published.</summary>
+    public IReadOnlyList<ExecutableResource> Nodes { get; internal set; } = [];
+
+    /// <summary>The endpoints of all nodes. When the application is published, it is the parameter <c>NAME-connection-string</c>.</summary>
+    public ReferenceExpression ConnectionStringExpression { get; internal set; } = ReferenceExpression.Empty;
+
+    /// <summary>Null for a folder in Aspire's store.</summary>
+    internal string? DataDirectory { get; set; }
+
+    /// <summary>Null for the server from the package.</summary>
+    internal string? ServerPath { get; set; }
+
+    internal Dictionary<string, string> Flags { get; } = [];
+}
