@@ -22,11 +22,14 @@ public sealed class ProjectReferenceTests
         Assert.Equal(actual.Order(StringComparer.Ordinal), drawn.Order(StringComparer.Ordinal));
     }
 
+    /// <summary>The sample stays out, because an AppHost downloads 300 MB of Aspire's programs.</summary>
     [Fact]
     public void Solution_EveryProject_IsIncluded()
     {
         string solution = Repository.Read("RaftStore.sln").Replace('\\', '/');
 
-        Assert.All(Repository.Files(".csproj"), path => Assert.Contains($"\"{path}\"", solution, StringComparison.Ordinal));
+        Assert.All(
+            Repository.Files(".csproj").Where(path => !path.StartsWith("samples/", StringComparison.Ordinal)),
+            path => Assert.Contains($"\"{path}\"", solution, StringComparison.Ordinal));
     }
 }
