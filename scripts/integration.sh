@@ -12,6 +12,8 @@
 #   Helm          installs the chart, and runs its pods in network namespaces;
 #                 needs root
 #   Kubernetes    kubeadm's checks, kube-apiserver and the controller manager
+#   Packages      packs the libraries, builds programs from the packages alone,
+#                 also for .NET 8, and runs the sample with Aspire
 #   Pods          nodes in network namespaces: DNS names, IPv4 and IPv6,
 #                 certificates, nginx and HAProxy; needs root
 #   Monitoring    Prometheus scrapes a cluster, and runs our alerts and queries;
@@ -33,16 +35,16 @@ readonly KUBERNETES_VERSION=1.34.3 HELM_VERSION=4.2.0
 tools=$BUILD_DIR/tools
 export PATH=$tools/etcd/usr/bin:$PATH:$tools/kubernetes/bin:$tools/helm/bin:$tools/prometheus/usr/bin:/usr/sbin
 
-(($# > 0)) || set -- Backups Dashboard Differential Helm Kubernetes Monitoring Pods Upgrade
+(($# > 0)) || set -- Backups Dashboard Differential Helm Kubernetes Monitoring Packages Pods Upgrade
 filter=
 for suite; do
   case $suite in
-    Backups | Dashboard | Differential | Helm | Install | Kubernetes | Monitoring | Pods | Upgrade) filter+="|FullyQualifiedName~Integration.$suite." ;;
+    Backups | Dashboard | Differential | Helm | Install | Kubernetes | Monitoring | Packages | Pods | Upgrade) filter+="|FullyQualifiedName~Integration.$suite." ;;
     -h | --help)
       usage
       exit 0
       ;;
-    *) die "$USAGE" "There is no suite '$suite'. There are: Backups, Dashboard, Differential, Helm, Install, Kubernetes, Monitoring, Pods, Upgrade." ;;
+    *) die "$USAGE" "There is no suite '$suite'. There are: Backups, Dashboard, Differential, Helm, Install, Kubernetes, Monitoring, Packages, Pods, Upgrade." ;;
   esac
 done
 
@@ -145,6 +147,11 @@ if [[ $* == *Upgrade* ]]; then
     say "Building ${from:0:7} …"
     build_commit "$from" "${OLD_RAFTSTORE%/*}"
   fi
+fi
+
+if [[ $* == *Packages* ]]; then
+  rm -rf "$BUILD_DIR/packages"
+  DIST=$BUILD_DIR/packages scripts/package.sh --libraries >/dev/null
 fi
 
 say "Building …"

@@ -1,26 +1,32 @@
 #!/usr/bin/env bash
-# Builds a release into dist/: archives, Debian packages, kvctl as a .NET tool,
-# a bill of materials (CycloneDX) for each program, and SHA256SUMS. It starts
-# the programs of each architecture, and any lintian warning is an error.
+# Builds a release into dist/: archives, Debian packages, NuGet packages of the
+# libraries and of kvctl, a bill of materials (CycloneDX) for each program, and
+# SHA256SUMS. It starts the programs of each architecture, and any lintian
+# warning is an error.
 #
 #   scripts/package.sh [--no-build] [--host-only]
+#   scripts/package.sh --libraries
 #
 #   --no-build    packages the programs that scripts/native.sh last published
 #   --host-only   on x64, leaves out arm64
+#   --libraries   only packs the libraries into dist/nuget, and updates
+#                 SHA256SUMS; this needs nothing but the .NET SDK
 #
-# Run it on Debian 12: programs that are linked on a later system may need a
-# later glibc. As root, it installs the tools that are missing.
+# Build a release on Debian 12: programs that are linked on a later system may
+# need a later glibc. As root, the script installs the tools that are missing.
+# DIST=DIR is where --libraries writes instead of dist/.
 # DEBEMAIL='NAME <ADDRESS>' is the packages' maintainer; the default is the
 # author of the last commit.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
-native_options=() archs=("$(host_arch)")
+only_libraries=false native_options=() archs=("$(host_arch)")
 [[ ${archs[0]} == arm64 ]] || archs+=(arm64)
 for argument; do
   case $argument in
     --no-build) native_options=(--no-build) ;;
     --host-only) archs=("$(host_arch)") ;;
+    --libraries) only_libraries=true ;;
     -h | --help) usage && exit 0 ;;
     *) die "$USAGE" "Unknown option '$argument'; see scripts/package.sh --help." ;;
   esac
@@ -127,6 +133,22 @@ write_tool() {
   [[ $("$work/installed/kvctl" --version) == "$("$host/kvctl" --version)" ]] || die 1 "The installed .NET tool is not the kvctl that was packed."
 }
 
+# Packs every project that sets ShipAsPackage (src/Package.targets) into $dist/nuget. The arguments are options of "dotnet pack".
+write_libraries() {
+  local filter=$BUILD_DIR/libraries.slnf projects
+  projects=$(grep -l '<ShipAsPackage>' src/*/*.csproj | sed 's/.*/"&"/' | paste -s -d , -)
+  echo "{ \"solution\": { \"path\": \"../RaftStore.sln\", \"projects\": [$projects] } }" >"$filter"
+  say "Packing the libraries …"
+  quietly dotnet pack "$filter" -c Release -p:RunAnalyzers=false --output "$dist/nuget" "$@"
+}
+
+write_checksums() (
+  sum=(sha256sum)
+  command -v sha256sum >/dev/null || sum=(shasum -a 256)
+  shopt -s nullglob
+  cd "$dist" && "${sum[@]}" -- *.* nuget/* >SHA256SUMS
+)
+
 package() {
   local program arch
   rm -rf "$work"
@@ -144,15 +166,28 @@ package() {
   done
   say "Packing the .NET tool …"
   write_tool
-  (cd "$dist" && sha256sum -- *.* nuget/* >SHA256SUMS)
+  # With ContinuousIntegrationBuild, the symbols hold no path of this machine.
+  write_libraries -p:ContinuousIntegrationBuild=true -p:ThirdPartyNotices="$work/THIRD-PARTY-NOTICES"
+  write_checksums
   rm -rf "$REPO/dist"
   mv "$dist" "$REPO/dist"
 }
 
 require_dotnet
+umask 022
+if $only_libraries; then
+  dist=${DIST:-$REPO/dist}
+  mkdir -p "$dist"
+  dist=$(cd "$dist" && pwd)
+  cd "$REPO"
+  with_build_lock write_libraries
+  write_checksums
+  du -h "$dist"/nuget/*.nupkg
+  exit 0
+fi
+
 require_packages build-essential debhelper git jq lintian lowdown
 cd "$REPO"
-umask 022
 for arch in "${archs[@]}"; do scripts/native.sh "${native_options[@]}" "$arch" >&2; done
 version=$("$host/raftstore" --version | cut -d + -f 1)
 runtimes=$(IFS=';' && echo "${archs[*]/#/linux-}")

@@ -58,6 +58,8 @@ jobs:
         run: sudo --preserve-env env "PATH=$PATH" scripts/integration.sh Install
       - name: Upgrade a cluster from an older commit, and roll it back
         run: sudo --preserve-env env "PATH=$PATH" scripts/integration.sh Upgrade
+      - name: Build programs from the NuGet packages, and run the sample
+        run: sudo --preserve-env env "PATH=$PATH" scripts/integration.sh Packages
       - name: Build the image, and write to the Compose cluster
         run: |
           docker compose -f deploy/compose.yaml up --wait
@@ -85,6 +87,8 @@ jobs:
         with:
           name: dist
           path: dist
+      - name: List the files as the release does, without folders
+        run: sed -i 's|  nuget/|  |' dist/SHA256SUMS
       - uses: actions/attest-build-provenance@977bb373ede98d70efdf65b84cb5f73e068dcc2a # v3.0.0
         with:
           subject-checksums: dist/SHA256SUMS
