@@ -1,0 +1,36 @@
+namespace RaftStore.Docs.Tests;
+
+/// <summary>All C# that users may copy compiles without a warning.</summary>
+public sealed class SnippetTests
+{
+    /// <summary>The README, the documents, and the readme of each package.</summary>
+    public static TheoryData<string> Documents =>
+    [
+        .. Repository.Files(".md").Where(path => !path.StartsWith("src/", StringComparison.Ordinal) || IsOfAPackage(path))
+            .Where(path => Snippets.AreIn(Repository.Read(path))),
+    ];
+
+    [Theory]
+    [MemberData(nameof(Documents))]
+    public void Document_Snippets_Compile(string path) => AssertNone(Snippets.Check(path, Repository.Read(path)));
+
+    /// <summary>The sample is not in the solution, so no build compiles it.</summary>
+    [Theory]
+    [InlineData("samples/Sample.AppHost/")]
+    [InlineData("samples/Sample.Web/")]
+    public void Sample_Sources_Compile(string folder) =>
+        AssertNone(Snippets.CheckProgram(Repository.Files(".cs").Where(path => path.StartsWith(folder, StringComparison.Ordinal))));
+
+    [Theory]
+    [InlineData("await store.NoSuchMethodAsync();", "CS1061")]
+    [InlineData("IRaftStoreClient withoutItsUsing = store;", "CS0246")]
+    [InlineData("class Thing { public string Name = null; }", "CS8625")]
+    [InlineData("int withoutASemicolon = 1", "CS1002")]
+    public void Check_WrongSnippet_NamesItsLine(string code, string error) =>
+        Assert.Contains(Snippets.Check("x", $"# Title\n```csharp\n// Right.\n{code}\n```\n"), line => line.StartsWith("x(4,", StringComparison.Ordinal)
+            && line.Contains(error, StringComparison.Ordinal));
+
+    private static bool IsOfAPackage(string path) => Repository.Exists($"{Path.GetDirectoryName(path)}/PublicAPI.Shipped.txt");
+
+    private static void AssertNone(string[] problems) => Assert.True(problems.Length == 0, string.Join('\n', problems));
+}
