@@ -39,12 +39,15 @@ export PATH=$tools/etcd/usr/bin:$PATH:$tools/kubernetes/bin:$tools/helm/bin:$too
 filter=
 for suite; do
   case $suite in
-    Backups | Dashboard | Differential | Helm | Install | Kubernetes | Monitoring | Packages | Pods | Upgrade) filter+="|FullyQualifiedName~Integration.$suite." ;;
+    Backups | Dashboard | Differential | Helm | Install | Kubernetes | Monitoring | Packages | Pods | Upgrade)
+      filter+="|FullyQualifiedName~Integration.$suite."
+      ;;
     -h | --help)
       usage
       exit 0
       ;;
-    *) die "$USAGE" "There is no suite '$suite'. There are: Backups, Dashboard, Differential, Helm, Install, Kubernetes, Monitoring, Packages, Pods, Upgrade." ;;
+    *) die "$USAGE" "There is no suite '$suite'. There are: Backups, Dashboard, Differential, Helm, Install, Kubernetes, Monitoring, Packages, Pods," \
+      "Upgrade." ;;
   esac
 done
 

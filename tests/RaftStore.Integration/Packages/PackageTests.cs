@@ -92,8 +92,9 @@ public sealed class PackageTests
 
         string manifest = workspace.PathOf("manifest.json");
         await workspace.DotnetAsync("run", "--no-build", "--project", "samples/Sample.AppHost", "--", "--publisher", "manifest", "--output-path", manifest);
-        Assert.Contains("{store-connection-string.value}", File.ReadAllText(manifest), StringComparison.Ordinal);
-        Assert.DoesNotContain("store-n1", File.ReadAllText(manifest), StringComparison.Ordinal);
+        string published = await File.ReadAllTextAsync(manifest);
+        Assert.Contains("{store-connection-string.value}", published, StringComparison.Ordinal);
+        Assert.DoesNotContain("store-n1", published, StringComparison.Ordinal);
     }
 
     private static void AssertPassed(string output) => Assert.Matches(@"Failed: +0, Passed: +[1-9]", output);
@@ -108,6 +109,8 @@ public sealed class PackageTests
                 <Nullable>enable</Nullable>
                 <ImplicitUsings>enable</ImplicitUsings>
                 <IsAotCompatible>true</IsAotCompatible>
+                <!-- A feed may lack the lowest versions that Orleans accepts. -->
+                <NoWarn>NU1603</NoWarn>
                 <JsonSerializerIsReflectionEnabledByDefault>false</JsonSerializerIsReflectionEnabledByDefault>
               </PropertyGroup>
               <ItemGroup>{string.Concat(packages.Select(Workspace.Reference))}</ItemGroup>
