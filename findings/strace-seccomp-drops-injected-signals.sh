@@ -11,8 +11,8 @@ trap 'rm -rf "$work"' EXIT
 cd "$work"
 if [[ -z ${STRACE:-} ]]; then
   apt-get download -qq -o APT::Sandbox::User=root strace=6.1-0.1 libunwind8=1.6.2-3
-  for package in ./*.deb; do dpkg-deb --extract "$package" root; done
-  STRACE=$work/root/usr/bin/strace LD_LIBRARY_PATH=$(echo "$work"/root/usr/lib/*-linux-gnu)
+  for package in ./*.deb; do dpkg-deb --extract "$package" debs; done
+  STRACE=$work/debs/usr/bin/strace LD_LIBRARY_PATH=$(echo "$work"/debs/usr/lib/*-linux-gnu)
   export LD_LIBRARY_PATH
 fi
 "$STRACE" -V | sed -n 1p

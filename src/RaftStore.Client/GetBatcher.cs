@@ -8,7 +8,7 @@ namespace RaftStore.Client;
 internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Func<StoreBytes, TimeSpan, CancellationToken, Task<StoreEntry?>> send)
 {
     /// <summary>Up to this many concurrent gets are sent at once, one by one.</summary>
-    private const int MaxInFlight = 4;
+    private const int MaxInFlight = 2;
 
     /// <summary>The server's limit of operations in a transaction.</summary>
     private const int MaxKeys = 128;
