@@ -26,7 +26,7 @@ internal sealed class RaftStoreGrainStorage(
         }
 
         // The state comes first: if it cannot be deserialized, the grain must not get an ETag that lets it overwrite the stored state.
-        grainState.State = serializer.Deserialize<T>(stored.Value.Memory);
+        grainState.State = RunSerializer(key, () => serializer.Deserialize<T>(stored.Value.Memory));
         (grainState.ETag, grainState.RecordExists) = (ETags.Of(stored.ModRevision), true);
     }
 
@@ -34,7 +34,8 @@ internal sealed class RaftStoreGrainStorage(
     {
         StoreBytes key = _states.Of(grainId).Key(stateName);
         PutOptions options = new() { Condition = WriteCondition.IfRevision(ETags.ToRevision(grainState.ETag)) };
-        PutResult put = await client.PutAsync(key, serializer.Serialize(grainState.State).ToMemory(), options, cancellationToken).ForOrleans(key);
+        BinaryData value = RunSerializer(key, () => serializer.Serialize(grainState.State));
+        PutResult put = await client.PutAsync(key, value.ToMemory(), options, cancellationToken).ForOrleans(key);
         if (!put.Applied)
         {
             throw Conflict(key, put.CurrentModRevision, grainState.ETag);
@@ -64,6 +65,19 @@ internal sealed class RaftStoreGrainStorage(
 
     public Task ClearStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
         ClearStateAsync(stateName, grainId, grainState, CancellationToken.None);
+
+    /// <summary>Reports a failure as text. Orleans cannot send its own default serializer's exceptions to the caller of the grain.</summary>
+    private static T RunSerializer<T>(StoreBytes key, Func<T> conversion)
+    {
+        try
+        {
+            return conversion();
+        }
+        catch (Exception e)
+        {
+            throw new OrleansException($"The serializer failed on the grain state at '{key}'. Nothing was written. {e}");
+        }
+    }
 
     private static InconsistentStateException Conflict(StoreBytes key, long? storedRevision, string? etag) => new(
         $"The grain state at '{key}' has changed since this activation read it. Nothing was written.",

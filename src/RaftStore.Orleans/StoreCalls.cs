@@ -42,7 +42,8 @@ internal static class StoreCalls
         catch (Exception e) when (e is IRaftStoreFailure failure)
         {
             RaftStoreErrorCode code = (e as RaftStoreException)?.Code ?? RaftStoreErrorCode.Other;
-            throw new RaftStoreProviderException(code, failure.Outcome, $"The RaftStore request for '{key}' failed: {e.Message}");
+            string outcome = e.MayHaveBeenApplied() ? "failed, but may have been applied" : "failed";
+            throw new RaftStoreProviderException(code, failure.Outcome, $"The RaftStore request for '{key}' {outcome}: {e.Message}");
         }
     }
 }

@@ -39,9 +39,20 @@ public sealed class RaftStoreGrainStorageTests(Stores stores) : GrainStorageCont
         await stores.ForSilos.PutAsync(Key, "text");
         GrainState<int> state = new();
 
-        await Assert.ThrowsAsync<InvalidCastException>(() => storage.ReadStateAsync("cart", Alice, state));
+        await Assert.ThrowsAsync<OrleansException>(() => storage.ReadStateAsync("cart", Alice, state));
 
         Assert.Null(state.ETag);
+    }
+
+    [Fact]
+    public async Task ReadAndWrite_SerializerThrows_TheCallerSeesTheReasonAndTheKey()
+    {
+        IGrainStorage storage = await OpenAsync(serializer: new FailingSerializer());
+        await stores.ForSilos.PutAsync(Key, "text");
+        GrainState<int> state = new();
+
+        await Assert.AllAsync([storage.ReadStateAsync("cart", Alice, state), storage.WriteStateAsync("cart", Alice, state)], async call =>
+            Assert.Matches($"(?s){Key}.*the reason", AsTheCallerSeesIt(await Assert.ThrowsAnyAsync<Exception>(() => call)).Message));
     }
 
     [Fact]
@@ -85,6 +96,7 @@ public sealed class RaftStoreGrainStorageTests(Stores stores) : GrainStorageCont
         var failure = await Assert.ThrowsAsync<RaftStoreProviderException>(() => lossy.WriteStateAsync("cart", Alice, state));
 
         Assert.Equal(WriteOutcome.Unknown, AsTheCallerSeesIt(failure).Outcome);
+        Assert.Contains("may have been applied", failure.Message, StringComparison.Ordinal);
         IGrainStorage storage = await OpenAsync();
         await Eventually.HoldsAsync("the write is applied", async () => (await ReadAsync(storage)).RecordExists);
         await Assert.ThrowsAsync<InconsistentStateException>(() => storage.WriteStateAsync("cart", Alice, state));
@@ -121,5 +133,15 @@ public sealed class RaftStoreGrainStorageTests(Stores stores) : GrainStorageCont
             InterceptingHandler.Attach(request => request.Method == HttpMethod.Get ? Task.CompletedTask : afterWrite())
             + (options => options.ExactlyOnce = exactlyOnce));
         return StartStorageAsync(Silo(silo => silo.AddRaftStoreGrainStorageAsDefault().Services.AddSingleton(client)));
+    }
+
+    /// <summary>Throws what Orleans' default serializer throws, and what Orleans cannot send.</summary>
+    private sealed class FailingSerializer : IGrainStorageSerializer
+    {
+        public BinaryData Serialize<T>(T? input) => throw Failure();
+
+        public T Deserialize<T>(BinaryData input) => throw Failure();
+
+        private static Newtonsoft.Json.JsonSerializationException Failure() => new("It failed.", new InvalidOperationException("the reason"));
     }
 }
