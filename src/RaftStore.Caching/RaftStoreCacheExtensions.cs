@@ -27,10 +27,8 @@ public static class RaftStoreCacheExtensions
         services.TryAddSingleton(provider =>
         {
             RaftStoreCacheOptions options = provider.GetRequiredService<IOptions<RaftStoreCacheOptions>>().Value;
-            IRaftStoreClient client = options.ClientKey is { } key
-                ? provider.GetRequiredKeyedService<IRaftStoreClient>(key) : provider.GetRequiredService<IRaftStoreClient>();
             TimeProvider clock = provider.GetService<TimeProvider>() ?? TimeProvider.System;
-            return new RaftStoreCache(client, options, clock, provider.GetRequiredService<CacheTelemetry>());
+            return new RaftStoreCache(provider.GetRaftStoreClient(options.ClientKey), options, clock, provider.GetRequiredService<CacheTelemetry>());
         });
         services.AddSingleton<IDistributedCache>(provider => provider.GetRequiredService<RaftStoreCache>());
         return services.AddSingleton<IBufferDistributedCache>(provider => provider.GetRequiredService<RaftStoreCache>());

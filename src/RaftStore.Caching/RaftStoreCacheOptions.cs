@@ -1,3 +1,4 @@
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 
 namespace RaftStore.Caching;
@@ -19,15 +20,23 @@ public sealed class RaftStoreCacheOptions
     /// <summary>The service key of the <c>IRaftStoreClient</c> to use; null for the client without a key.</summary>
     public object? ClientKey { get; set; }
 
-    internal sealed class Validator : IValidateOptions<RaftStoreCacheOptions>
-    {
-        public ValidateOptionsResult Validate(string? name, RaftStoreCacheOptions options) => options switch
-        {
-            { KeyPrefix: not { Length: > 0 and <= MaxPrefixChars } } => Fail($"{nameof(KeyPrefix)} must have 1 to {MaxPrefixChars} characters"),
-            { MaxEntryBytes: <= CacheEntry.HeaderBytes } => Fail($"{nameof(MaxEntryBytes)} must be more than {CacheEntry.HeaderBytes}"),
-            _ => ValidateOptionsResult.Success,
-        };
+    /// <summary>Describes the first invalid option; null if all are valid.</summary>
+    private string? FindError() =>
+        KeyPrefix is not { Length: > 0 and <= MaxPrefixChars } ? $"{nameof(KeyPrefix)} must have 1 to {MaxPrefixChars} characters"
+        : MaxEntryBytes <= CacheEntry.HeaderBytes ? $"{nameof(MaxEntryBytes)} must be more than {CacheEntry.HeaderBytes}"
+        : null;
 
-        private static ValidateOptionsResult Fail(string error) => ValidateOptionsResult.Fail($"{nameof(RaftStoreCacheOptions)}.{error}.");
+    internal sealed class Validator(IServiceProvider services) : IValidateOptions<RaftStoreCacheOptions>
+    {
+        public ValidateOptionsResult Validate(string? name, RaftStoreCacheOptions options)
+        {
+            if (options.FindError() is { } error)
+            {
+                return ValidateOptionsResult.Fail($"{nameof(RaftStoreCacheOptions)}.{error}.");
+            }
+
+            _ = services.GetRaftStoreClient(options.ClientKey); // Throws if there is none.
+            return ValidateOptionsResult.Success;
+        }
     }
 }

@@ -194,7 +194,7 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
 
     private void StartWithoutStore(Exception failure)
     {
-        string message = $"The configuration '{_prefix}' could not be loaded from RaftStore. {failure.Message}";
+        string message = $"The configuration '{_prefix}' could not be loaded from RaftStore. {failure.Message.TrimEnd('.')}.";
         if (failure is not RaftStoreException { IsTransient: true })
         {
             Fail(new InvalidOperationException(message, failure));

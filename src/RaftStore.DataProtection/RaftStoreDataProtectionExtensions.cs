@@ -25,13 +25,8 @@ public static class RaftStoreDataProtectionExtensions
         }
 
         builder.Services.AddHostedService<KeyRingInitializer>();
-        builder.Services.AddOptions<KeyManagementOptions>().Configure<IServiceProvider>((options, services) =>
-        {
-            IRaftStoreClient client = (clientKey is null ? services.GetService<IRaftStoreClient>() : services.GetKeyedService<IRaftStoreClient>(clientKey))
-                ?? throw new InvalidOperationException(
-                    $"PersistKeysToRaftStore needs a client. Call {(clientKey is null ? "AddRaftStoreClient" : $"AddKeyedRaftStoreClient(\"{clientKey}\")")}.");
-            options.XmlRepository = new RaftStoreXmlRepository(client, prefix);
-        });
+        builder.Services.AddOptions<KeyManagementOptions>().Configure<IServiceProvider>(
+            (options, services) => options.XmlRepository = new RaftStoreXmlRepository(services.GetRaftStoreClient(clientKey), prefix));
         return builder;
     }
 }

@@ -19,9 +19,7 @@ public static class RaftStoreDistributedLockExtensions
         services.TryAddSingleton(provider =>
         {
             RaftStoreDistributedLockOptions options = provider.GetRequiredService<IOptions<RaftStoreDistributedLockOptions>>().Value;
-            IRaftStoreClient client = options.ClientKey is { } key
-                ? provider.GetRequiredKeyedService<IRaftStoreClient>(key) : provider.GetRequiredService<IRaftStoreClient>();
-            return new RaftStoreDistributedLockProvider(client, options);
+            return new RaftStoreDistributedLockProvider(provider.GetRaftStoreClient(options.ClientKey), options);
         });
         return services.AddSingleton<IDistributedLockProvider>(provider => provider.GetRequiredService<RaftStoreDistributedLockProvider>());
     }

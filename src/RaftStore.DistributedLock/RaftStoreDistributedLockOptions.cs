@@ -1,4 +1,5 @@
 using System.Text;
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 
 namespace RaftStore.DistributedLock;
@@ -38,9 +39,17 @@ public sealed class RaftStoreDistributedLockOptions
         return error is null ? null : $"{nameof(RaftStoreDistributedLockOptions)}.{error}.";
     }
 
-    internal sealed class Validator : IValidateOptions<RaftStoreDistributedLockOptions>
+    internal sealed class Validator(IServiceProvider services) : IValidateOptions<RaftStoreDistributedLockOptions>
     {
-        public ValidateOptionsResult Validate(string? name, RaftStoreDistributedLockOptions options) =>
-            options.FindError() is { } error ? ValidateOptionsResult.Fail(error) : ValidateOptionsResult.Success;
+        public ValidateOptionsResult Validate(string? name, RaftStoreDistributedLockOptions options)
+        {
+            if (options.FindError() is { } error)
+            {
+                return ValidateOptionsResult.Fail(error);
+            }
+
+            _ = services.GetRaftStoreClient(options.ClientKey); // Throws if there is none.
+            return ValidateOptionsResult.Success;
+        }
     }
 }

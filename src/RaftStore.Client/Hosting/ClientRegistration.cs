@@ -15,12 +15,6 @@ internal sealed record ClientRegistration(string? Key, string? ConnectionName) :
 {
     private string OptionsName => Key ?? Options.DefaultName;
 
-    /// <summary>Finds the client of a key; null means the default client.</summary>
-    public static IRaftStoreClient Resolve(IServiceProvider services, object? key) =>
-        (key is null ? services.GetService<IRaftStoreClient>() : services.GetKeyedService<IRaftStoreClient>(key)) ?? throw new InvalidOperationException(
-            key is null ? "No RaftStore client is registered. Call AddRaftStoreClient."
-                : $"No RaftStore client has the key '{key}'. Call AddKeyedRaftStoreClient.");
-
     public void AddTo(IServiceCollection services, RaftStoreClientSettings settings, Action<RaftStoreClientOptions> configure)
     {
         // Otherwise the options of both would be merged, and one cluster would get the other's password.
@@ -48,7 +42,7 @@ internal sealed record ClientRegistration(string? Key, string? ConnectionName) :
         {
             services.AddHealthChecks().Add(new HealthCheckRegistration(
                 Key is null ? "raftstore" : $"raftstore_{Key}",
-                provider => new RaftStoreHealthCheck(Resolve(provider, Key), settings.HealthCheckTimeout, OptionsOf(provider).TimeProvider),
+                provider => new RaftStoreHealthCheck(provider.GetRaftStoreClient(Key), settings.HealthCheckTimeout, OptionsOf(provider).TimeProvider),
                 failureStatus: null,
                 tags: null));
         }

@@ -58,7 +58,7 @@ internal static class ClientSection
     {
         if (name is not null && options.Endpoints is not { Count: > 0 })
         {
-            throw Invalid(name, $"ConnectionStrings:{name} is missing. Set it to RaftStore's addresses, such as http://127.0.0.1:7400.");
+            throw Invalid(name, $"ConnectionStrings:{name} is missing, or has no endpoint. Set it to RaftStore's addresses, such as http://127.0.0.1:7400.");
         }
 
         Check(name ?? "", name is null ? "The RaftStore client" : $"The RaftStore client '{name}'", options.Validate);
@@ -66,8 +66,9 @@ internal static class ClientSection
 
     private static void Read<T>(IConfiguration configuration, string name, Dictionary<string, Action<T, string>> setters, T target)
     {
-        // A child of the shared section that has no value is the section of one client.
-        IEnumerable<IConfigurationSection> shared = configuration.GetSection(Path).GetChildren().Where(child => child.Value is not null);
+        // A child of the shared section that has no value is the section of one client. An array, such as of endpoints, is a mistake.
+        IEnumerable<IConfigurationSection> shared = configuration.GetSection(Path).GetChildren()
+            .Where(child => child.Value is not null || child.GetSection("0").Exists());
         foreach (IConfigurationSection entry in shared.Concat(configuration.GetSection($"{Path}:{name}").GetChildren()))
         {
             if (!Names.Contains(entry.Key, StringComparer.OrdinalIgnoreCase))

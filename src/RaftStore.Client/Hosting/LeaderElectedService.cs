@@ -12,7 +12,7 @@ internal sealed class LeaderElectedService(
     private static readonly TimeSpan OverdueInterval = TimeSpan.FromSeconds(5);
 
     // The client is created before this service, so the container disposes of it afterwards.
-    private readonly IRaftStoreClient _client = ClientRegistration.Resolve(services, options.ClientKey);
+    private readonly IRaftStoreClient _client = services.GetRaftStoreClient(options.ClientKey);
     private readonly ILogger _log = services.GetRequiredService<ILogger<LeaderElectedService>>();
     private readonly TimeProvider _time = services.GetService<TimeProvider>() ?? TimeProvider.System;
 

@@ -43,12 +43,21 @@ public static class RaftStoreServiceCollectionExtensions
         return services;
     }
 
+    /// <summary>Finds a registered client. It does not contact the cluster.</summary>
+    /// <param name="services">The services.</param>
+    /// <param name="key">The service key; null for the default client.</param>
+    /// <exception cref="InvalidOperationException">There is no such client. The message says how to register it.</exception>
+    public static IRaftStoreClient GetRaftStoreClient(this IServiceProvider services, object? key) =>
+        (key is null ? services.GetService<IRaftStoreClient>() : services.GetKeyedService<IRaftStoreClient>(key)) ?? throw new InvalidOperationException(
+            key is null ? "No RaftStore client is registered. Call AddRaftStoreClient."
+                : $"No RaftStore client has the key '{key}'. Correct ClientKey, or call AddKeyedRaftStoreClient.");
+
     /// <summary>Runs a hosted service on one instance of the application at a time: the one that wins the election. The host starts at once, even while the
     /// store is down.</summary>
     /// <remarks>
     /// <para>Each term has a new service in a new scope. Its constructor can take the <see cref="LeaderTerm"/>, whose fence belongs on every write.</para>
-    /// <para>If leadership is lost, the service is stopped before another instance can win, and this instance campaigns again. At shutdown, the service is
-    /// stopped and disposed of before this instance resigns.</para>
+    /// <para>If leadership is lost, the service is told to stop 5% of the TTL before another instance can win, and this instance campaigns again. At
+    /// shutdown, the service is stopped and disposed of before this instance resigns.</para>
     /// <para>If the service throws, this instance stops it, resigns, and campaigns again after a delay; the host keeps running. If the service just returns,
     /// this instance remains the leader. If it does not stop, errors are logged, and this instance neither resigns nor campaigns.</para>
     /// </remarks>

@@ -1,4 +1,5 @@
 using System.Diagnostics;
+using Microsoft.AspNetCore.DataProtection;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
@@ -21,6 +22,8 @@ public sealed class ClientRegistrationTests(SingleNodeFixture node) : IClassFixt
     [InlineData("http://ada:hunter2@host", "Other=1", "ConnectionStrings:store")]
     [InlineData(Address, "RaftStore:Client:Pasword=hunter2", "RaftStore:Client:Pasword is not an option")]
     [InlineData(Address, "RaftStore:Client:store:Timout=1s", "RaftStore:Client:store:Timout is not an option")]
+    [InlineData(Address, "RaftStore:Client:Endpoints:0=http://other", "RaftStore:Client:Endpoints is not an option")]
+    [InlineData("User=ada;Password=hunter2", "Other=1", "ConnectionStrings:store is missing, or has no endpoint")]
     [InlineData(Address, "RaftStore:Client:store:Timeout=5", "RaftStore:Client:store:Timeout: Use a time")]
     [InlineData(Address, "RaftStore:Client:DisableTracing=hunter2", "RaftStore:Client:DisableTracing: Use true or false")]
     [InlineData(Address, "RaftStore:Client:HealthCheckTimeout=0s", "HealthCheckTimeout must be above 0")]
@@ -37,6 +40,26 @@ public sealed class ClientRegistrationTests(SingleNodeFixture node) : IClassFixt
 
         Assert.Contains(expected, error.Message);
         Assert.DoesNotContain("hunter2", error.ToString());
+    }
+
+    [Theory]
+    [InlineData(null, "No RaftStore client is registered")]
+    [InlineData("stor", "No RaftStore client has the key 'stor'")]
+    public async Task Start_AProviderWithoutItsClient_FailsAndSaysWhatToCall(string? key, string expected)
+    {
+        Action<IServiceCollection>[] providers =
+        [
+            services => services.AddRaftStoreCache(options => options.ClientKey = key),
+            services => services.AddRaftStoreDistributedLock(options => options.ClientKey = key),
+            services => services.AddDataProtection().PersistKeysToRaftStore(clientKey: key),
+        ];
+        foreach (Action<IServiceCollection> add in providers)
+        {
+            HostApplicationBuilder builder = TestHosts.Builder(Address);
+            add(builder.AddKeyedRaftStoreClient("store").Services);
+
+            Assert.StartsWith(expected, (await Assert.ThrowsAsync<InvalidOperationException>(builder.StartAsync)).Message, StringComparison.Ordinal);
+        }
     }
 
     [Fact]
