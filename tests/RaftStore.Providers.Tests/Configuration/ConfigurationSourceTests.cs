@@ -169,7 +169,7 @@ public sealed class ConfigurationSourceTests(SingleNodeFixture node) : IClassFix
         IConfigurationRoot Build(bool isOptional) => new ConfigurationBuilder()
             .AddRaftStore(RaftStoreClientOptions.Parse(Nowhere), prefix, options => (options.Optional, options.LastGoodCopyPath) = (isOptional, path)).Build();
 
-        Assert.Contains(reason, Assert.Throws<InvalidOperationException>(() => Build(isOptional: false)).Message);
+        Assert.Matches($@"\. T.*{reason}", Assert.Throws<InvalidOperationException>(() => Build(isOptional: false)).Message); // A sentence of its own.
         using ConfigurationRoot optional = (ConfigurationRoot)Build(isOptional: true);
         Assert.Empty(optional.GetChildren());
     }
