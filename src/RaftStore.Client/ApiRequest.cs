@@ -42,6 +42,9 @@ internal sealed record ApiRequest
     /// <summary>A shorter limit for the first attempt than <see cref="RaftStoreClientOptions.AttemptTimeout"/>.</summary>
     public TimeSpan AttemptTimeout { get; init; } = TimeSpan.MaxValue;
 
+    /// <summary>A lower limit than <see cref="RaftStoreClientOptions.MaxResponseBytes"/>.</summary>
+    public int MaxResponseBytes { get; init; } = int.MaxValue;
+
     /// <summary>The body. A write always has one, even if empty.</summary>
     public ReadOnlyMemory<byte> Body { get; init; }
 

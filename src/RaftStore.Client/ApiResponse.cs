@@ -58,10 +58,13 @@ internal sealed class ApiResponse(Call call, NodeEndpoint node, HttpResponseMess
         "not-applied" => WriteOutcome.NotApplied,
 
         // The server refused this attempt, and says "unknown" only because there may have been earlier ones. The client tracks those itself.
-        "unknown" when call.OwnsKey && (Status is 429 or 503 or 507 || Code == RaftStoreErrorCode.SessionExpired) => WriteOutcome.NotApplied,
+        "unknown" when call.OwnsKey && ((Status is 429 or 503 or 507 && !IsProxied) || Code == RaftStoreErrorCode.SessionExpired) => WriteOutcome.NotApplied,
         "unknown" => WriteOutcome.Unknown,
         _ => Status is >= 300 and < 500 ? WriteOutcome.NotApplied : WriteOutcome.Unknown,
     };
+
+    /// <summary>Whether an HTTP proxy has added its name. It may have sent the request to another node first, as nginx does.</summary>
+    private bool IsProxied => (Header("Server") ?? Header("Via")) is not null;
 
     public string? Header(string name) => message.Headers.NonValidated.TryGetValues(name, out HeaderStringValues values) ? values.ToString() : null;
 

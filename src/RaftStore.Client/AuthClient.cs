@@ -25,7 +25,10 @@ public sealed class AuthClient
     public async Task<TokenInfo> LogInAsync(string user, string password, CancellationToken cancellationToken = default)
     {
         ApiRequest call = ApiRequest.Write(HttpMethod.Post, Target + "/login").WithJson(new(user, password), ApiJson.Default.LoginRequest);
-        ApiResponse response = await _runner.RunAsync(call with { IsAnonymous = true }, cancellationToken).ConfigureAwait(false);
+
+        // A second login does no harm. Disposal may need a login to release its locks.
+        call = call with { IsAnonymous = true, IsRepeatable = true, IsCleanup = true };
+        ApiResponse response = await _runner.RunAsync(call, cancellationToken).ConfigureAwait(false);
         NewTokenResponse login = response.Read(ApiJson.Default.NewTokenResponse);
         return new TokenInfo(user, Roles: [], login.Expires, login.Token);
     }

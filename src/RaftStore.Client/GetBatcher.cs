@@ -16,6 +16,9 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
     /// <summary>Longer keys and values gain nothing from sharing a request, and would delay the others.</summary>
     private const int MaxItemBytes = 8 << 10;
 
+    /// <summary>A longer response is abandoned, because long values are read faster one by one.</summary>
+    private const int MaxResponseBytes = 2 * MaxKeys * MaxItemBytes;
+
     /// <summary>How long gets are not combined after a long value or a failed batch.</summary>
     private static readonly TimeSpan PauseTime = TimeSpan.FromSeconds(5);
 
@@ -112,10 +115,11 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
             TransactionRequest gets = new(Success: [.. batch.Select(waiter => new TransactionOperation(Get: new GetOperation { Key = waiter.Key.Memory }))]);
             ApiRequest request = new ApiRequest { Operation = "get-batch", Method = HttpMethod.Post, Target = "/v1/txn", PrefersLeader = true }
                 .WithJson(gets, ApiJson.Default.TransactionRequest);
+            request = request with { IsBackground = true, MaxResponseBytes = MaxResponseBytes };
 
             // Half of the time remains for sending the gets one by one.
             TimeSpan timeout = Left(batch[0].StartedAt) / 2;
-            ApiResponse response = await runner.RunAsync(request with { IsBackground = true }, timeout, CancellationToken.None).ConfigureAwait(false);
+            ApiResponse response = await runner.RunAsync(request, timeout, CancellationToken.None).ConfigureAwait(false);
             IReadOnlyList<OperationResponse> results = response.Read(ApiJson.Default.TransactionResponse).Responses;
             for (int i = 0; i < batch.Count; i++)
             {

@@ -69,14 +69,15 @@ internal sealed class HttpTransport : IDisposable
             }
 
             byte[] bytes;
+            int limit = Math.Min(request.MaxResponseBytes, _context.Options.MaxResponseBytes);
             if (LengthOf(message) is { } length)
             {
-                bytes = new byte[CheckLength(length)];
+                bytes = new byte[CheckLength(length, limit)];
                 await body.ReadExactlyAsync(bytes, attempt.Token).ConfigureAwait(false);
             }
             else
             {
-                bytes = await ReadToEndAsync(body, attempt.Token).ConfigureAwait(false);
+                bytes = await ReadToEndAsync(body, limit, attempt.Token).ConfigureAwait(false);
             }
 
             return new AttemptResult(new ApiResponse(call, node, message, bytes) { Elapsed = _context.Now - attempt.StartedAt });
@@ -101,16 +102,15 @@ internal sealed class HttpTransport : IDisposable
         message.Content.Headers.NonValidated.TryGetValues("Content-Length", out HeaderStringValues text)
         && long.TryParse(text.ToString(), NumberStyles.None, CultureInfo.InvariantCulture, out long length) ? length : null;
 
-    private long CheckLength(long length) =>
-        length <= _context.Options.MaxResponseBytes ? length : throw new InvalidDataException("sent more than MaxResponseBytes");
+    private static long CheckLength(long length, int limit) => length <= limit ? length : throw new InvalidDataException("sent more than MaxResponseBytes");
 
-    private async Task<byte[]> ReadToEndAsync(Stream body, CancellationToken cancellationToken)
+    private static async Task<byte[]> ReadToEndAsync(Stream body, int limit, CancellationToken cancellationToken)
     {
         byte[] bytes = new byte[256];
         int length = 0;
         for (int count; (count = await body.ReadAsync(bytes.AsMemory(length), cancellationToken).ConfigureAwait(false)) > 0;)
         {
-            if (CheckLength(length += count) == bytes.Length)
+            if (CheckLength(length += count, limit) == bytes.Length)
             {
                 Array.Resize(ref bytes, (int)Math.Min(2L * length, Array.MaxLength));
             }

@@ -27,8 +27,13 @@ internal static class ListStream
             using StreamReader body = new(head.Stream ?? throw head.ToException());
             revision ??= head.Revision;
             (string? Text, bool IsBroken) line = default;
-            while (count != options.Limit && (line = await ReadLineAsync(runner, body, caller).ConfigureAwait(false)).Text is { } text)
+
+            // A proxy may end a response normally although the node died, even within a line.
+            long? missing = head.Number("RaftStore-Count");
+            while (count != options.Limit && (line = await ReadLineAsync(runner, body, caller).ConfigureAwait(false)).Text is { } text
+                && (missing is null || text.EndsWith('}')))
             {
+                missing--;
                 page.Add(last = Parse(text, head));
                 (count, emptyAttempts, pageBytes) = (count + 1, 0, pageBytes + last.Key.Length + last.Value.Length);
                 if (page.Count == options.PageSize || pageBytes >= MaxPageBytes)
@@ -38,7 +43,7 @@ internal static class ListStream
                 }
             }
 
-            if (!line.IsBroken)
+            if (count == options.Limit || !(line.IsBroken || missing > 0))
             {
                 break;
             }

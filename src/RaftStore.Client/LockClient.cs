@@ -97,10 +97,13 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
         using CancellationTokenSource any = CancellationTokenSource.CreateLinkedTokenSource(caller, claim.Lost, end.Token);
         string target = string.Create(CultureInfo.InvariantCulture, $"{Target(name)}?lease={claim.Id}&wait={ApiDuration.Format(PollTime)}");
         ApiRequest request = ApiRequest.Get(target, "lock-wait") with { Wait = PollTime, IsMultiplexed = true };
-        while (true)
+        for (bool hasFailed = false; ;)
         {
             try
             {
+                // Some errors come at once, such as those of a credential provider.
+                await (hasFailed ? runner.PauseAsync(any.Token) : Task.CompletedTask).ConfigureAwait(false);
+                hasFailed = false;
                 if ((await runner.RunAsync(request, any.Token).ConfigureAwait(false)).Read(ApiJson.Default.LockInfo).Token is > 0 and var token)
                 {
                     return token;
@@ -109,6 +112,7 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
             catch (RaftStoreException e) when (Outlasts(e))
             {
                 ClientLog.BackgroundFailed(context.Log, request.Operation, e);
+                hasFailed = true;
             }
             catch (OperationCanceledException)
             {

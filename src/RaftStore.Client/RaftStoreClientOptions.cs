@@ -49,7 +49,8 @@ public sealed class RaftStoreClientOptions
     public bool EndpointsAreGuesses { get; set; }
 
     /// <summary>Whether writes are numbered in a server session, so that the client can repeat them and each takes effect once; true by default. If false,
-    /// a write that gets no response is not repeated, and fails with <see cref="WriteOutcome.Unknown"/>.</summary>
+    /// a write that gets no response is not repeated, and fails with <see cref="WriteOutcome.Unknown"/>. The same holds after 256 writes to a store
+    /// that refuses a session because it is full.</summary>
     public bool ExactlyOnce { get; set; } = true;
 
     /// <summary>Whether watches, lock waits and renewals share HTTP/2 connections; true by default. The client falls back to HTTP/1.1 for a proxy that

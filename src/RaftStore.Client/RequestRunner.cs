@@ -173,6 +173,9 @@ internal sealed class RequestRunner : IAsyncDisposable
         }
     }
 
+    /// <summary>What a call must wait for. A login never waits, because the barrier may itself be waiting for credentials.</summary>
+    private Task BarrierOf(Call call) => call is { Attempts: 0, Request: { IsWrite: true, IsAnonymous: false } } ? _writeBarrier : Task.CompletedTask;
+
     private bool NeedsKey(Call call) => call is { IdempotencyKey: null, Request: { IsWrite: true, UsesSession: true } } && _context.Options.ExactlyOnce;
 
     /// <summary>Gives a call its credentials and its idempotency key, if that needs no waiting.</summary>
@@ -189,7 +192,7 @@ internal sealed class RequestRunner : IAsyncDisposable
             call.Authorization = credentials.Result?.Authorization;
         }
 
-        if ((request.OnlyEndpoint is null && !(_cluster.IsVerified && _hasStartedDiscovery)) || (request.IsWrite && !_writeBarrier.IsCompleted))
+        if ((request.OnlyEndpoint is null && !(_cluster.IsVerified && _hasStartedDiscovery)) || !BarrierOf(call).IsCompleted)
         {
             return false;
         }
@@ -205,7 +208,7 @@ internal sealed class RequestRunner : IAsyncDisposable
     /// <summary>Waits for everything that <see cref="TryPrepare"/> found missing.</summary>
     private async Task PrepareAsync(Call call)
     {
-        Task barrier = call.Request.IsWrite && call.Attempts == 0 ? _writeBarrier : Task.CompletedTask;
+        Task barrier = BarrierOf(call);
 
         // The extra time lets a shared request that began with this call report its own error, which says more.
         Attempt wait = _monitor.Begin(call, node: null, call.Deadline + (NeedsKey(call) || !barrier.IsCompleted ? 2 * AttemptMonitor.Tick : TimeSpan.Zero));
@@ -222,9 +225,7 @@ internal sealed class RequestRunner : IAsyncDisposable
             if (NeedsKey(call))
             {
                 call.SessionWrite = (await OpenSessionAsync(call, wait.Token).ConfigureAwait(false))?.Begin();
-
-                // The server remembers a random key for 10 minutes. Deletions must work in a full store, which refuses sessions.
-                call.IdempotencyKey = call.SessionWrite?.Key ?? Guid.NewGuid().ToString("N");
+                call.IdempotencyKey = call.SessionWrite?.Key ?? _sessions.TakeSpareKey();
             }
         }
         catch (OperationCanceledException e)

@@ -15,10 +15,15 @@ internal sealed class SessionSource(ClientContext context, RequestRunner runner)
     /// cannot be repeated.</summary>
     private static readonly TimeSpan MaxIdleTime = TimeSpan.FromMinutes(9);
 
+    /// <summary>How many writes get a random key while sessions are refused. The server keeps the result of each for 10 minutes, within the quota. Without a
+    /// limit, deletions would never free a full store, and would use up the server's capacity for keys.</summary>
+    private const int MaxSpareKeys = 256;
+
     private readonly object _gate = new();
     private Task<WriteSession?>? _opening;
     private volatile WriteSession? _current;
     private TimeSpan _refusedUntil;
+    private long _spareKeys;
 
     /// <summary>The open session; null if there is none.</summary>
     public WriteSession? Current => _current is { } session && context.Now - session.RenewedAt < MaxIdleTime ? session : null;
@@ -34,6 +39,9 @@ internal sealed class SessionSource(ClientContext context, RequestRunner runner)
             return _opening = isShared ? _opening! : Task.Run(RequestAsync);
         }
     }
+
+    /// <summary>An idempotency key for a write without a session; null if the write must do without one, and so cannot be repeated.</summary>
+    public string? TakeSpareKey() => Interlocked.Increment(ref _spareKeys) <= MaxSpareKeys ? Guid.NewGuid().ToString("N") : null;
 
     /// <summary>Stops using a session that the server has refused.</summary>
     public void Forget(WriteSession session)
@@ -61,6 +69,7 @@ internal sealed class SessionSource(ClientContext context, RequestRunner runner)
         ApiResponse response = await runner.RunAsync(request, CancellationToken.None).ConfigureAwait(false);
         if (response.Code != RaftStoreErrorCode.QuotaReached)
         {
+            Interlocked.Exchange(ref _spareKeys, 0);
             return _current = new WriteSession(response.Read(ApiJson.Default.LeaseInfo).Id) { RenewedAt = context.Now };
         }
 

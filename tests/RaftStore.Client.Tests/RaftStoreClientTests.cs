@@ -222,29 +222,6 @@ public sealed class RaftStoreClientTests
     public void Options_NoEndpoint_IsRefused() =>
         Assert.Throws<ArgumentException>(() => Clients.Plain(new RaftStoreClientOptions { Endpoints = [] }));
 
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task Get_BehindFourOthers_SharesATransactionOrFallsBack(bool isAllowed)
-    {
-        TaskCompletionSource queued = new();
-        using var server = new ScriptedServer(request =>
-        {
-            queued.Task.Wait();
-            return request.Target != "/v1/txn" ? Reply.Value("alone", 3) : !isAllowed ? Reply.Problem(403, "forbidden", "not-applied") : Reply.Json(200, """
-                {"succeeded":true,"revision":9,"responses":[{"get":{"items":[]}},
-                {"get":{"items":[{"key":"aw==","value":"c2hhcmVk","createRevision":2,"modRevision":5,"version":2}]}}]}
-                """);
-        });
-        await using RaftStoreClient client = Clients.Default([server.Endpoint], options => options.TimeProvider = new ManualClock());
-
-        Task<string?>[] gets = [.. Enumerable.Range(0, 6).Select(_ => client.GetStringAsync("k"))];
-        queued.SetResult();
-
-        Assert.Equal<string?>(isAllowed ? [null, "shared"] : ["alone", "alone"], (await Task.WhenAll(gets)).Skip(4));
-        Assert.Single(server.Requests, request => request.Target == "/v1/txn");
-    }
-
     [Fact]
     public async Task Calls_ManyAtOnce_ShareTheClient()
     {

@@ -88,6 +88,33 @@ public sealed class SessionTests
         Assert.Matches("^[0-9a-f]{32}$", Assert.Single(Keys(server).Distinct()));
     }
 
+    // Defect: the results of random keys kept a full store full, until it refused even deletions for 10 minutes.
+    [Fact]
+    public async Task Delete_ManyWithoutASession_OnlyTheFirstHaveAKey()
+    {
+        using ScriptedServer server = new(request =>
+            request.Method == "POST" ? Reply.Problem(507, "quota-reached", "not-applied") : Reply.Json(200, """{"revision":7,"deleted":1}"""));
+        await using RaftStoreClient client = Clients.Default([server.Endpoint]);
+
+        for (int i = 0; i < 300; i++)
+        {
+            await client.DeleteAsync("k");
+        }
+
+        Assert.Equal(256, server.Requests.Count(request => request.Headers.ContainsKey("Idempotency-Key")));
+    }
+
+    // Defect: nginx had sent the put to another node first, which applied it. The client reported "not applied".
+    [Fact]
+    public async Task Put_RefusedBehindAProxy_IsUnknown()
+    {
+        using ScriptedServer server = Node(put =>
+            put == 0 ? Reply.Problem(503, "no-leader", "unknown", "Server: nginx") : Reply.Problem(403, "forbidden", "not-applied"));
+        await using RaftStoreClient client = Clients.Default([server.Endpoint]);
+
+        Assert.Equal(WriteOutcome.Unknown, (await Clients.FailsAsync(() => client.PutAsync("k", "1"))).Outcome);
+    }
+
     [Fact]
     public async Task Put_Cancelled_SaysWhetherItWasSentAndBlocksNoAcknowledgement()
     {

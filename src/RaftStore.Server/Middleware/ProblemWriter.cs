@@ -1,3 +1,4 @@
+using Microsoft.AspNetCore.Connections.Features;
 using RaftStore.Contracts;
 
 namespace RaftStore.Server.Middleware;
@@ -33,6 +34,12 @@ internal static class ProblemWriter
         if (problem.Type.Status is 429 or 503)
         {
             response.Headers.RetryAfter = problem.RetryAfterSeconds.ToString(CultureInfo.InvariantCulture);
+        }
+
+        if (problem.Type == ProblemType.NoLeader || problem.Type == ProblemType.Diverged)
+        {
+            // A TCP load balancer can choose another node only for a new connection. Running requests on this one continue.
+            context.Features.Get<IConnectionLifetimeNotificationFeature>()?.RequestClose();
         }
 
         if (problem.Type == ProblemType.Unauthenticated)

@@ -1,3 +1,4 @@
+using RaftStore.Node;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
 using RaftStore.Services.Keys;
@@ -34,8 +35,10 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
         long token = await _waiters.WaitAsync(name, lease, wait, end.Token);
 
         // Check the permission last. A node that lags may not have known it when the wait began.
-        return !MayTakeLock(call.Caller, name) ? (0, Authorizer.Refuse(isAuthenticated: true))
-            : (token, token == 0 && host.Stopping.IsCancellationRequested ? OutcomeMapper.ShuttingDown() : null);
+        return !MayTakeLock(call.Caller, name) ? (0, permissions.Check(call) ?? Authorizer.Refuse(isAuthenticated: true))
+            : token > 0 ? (token, null)
+            : host.Stopping.IsCancellationRequested ? (0, OutcomeMapper.ShuttingDown())
+            : (0, host.StartedReplica.Status.Leader.IsNone ? OutcomeMapper.OfRead(RefusalReason.NoLeader) : null);
     }
 
     /// <summary>Acquires a lock.</summary>

@@ -12,12 +12,15 @@ internal sealed class LockWaiters(NodeHost host)
     /// <summary>The pause if the node has no state to read, in milliseconds.</summary>
     private const int RetryMs = 100;
 
+    /// <summary>Waits end after this many milliseconds without a leader, so that their clients ask a node that is not cut off.</summary>
+    private const int MaxLeaderlessMs = 2000;
+
     private readonly Lock _gate = new();
     private readonly HashSet<Waiter> _waiting = [];
     private bool _isFollowing;
 
     /// <summary>Waits until a lease's claim holds its lock.</summary>
-    /// <returns>The fencing token; 0 if the wait has timed out or was cancelled.</returns>
+    /// <returns>The fencing token; 0 if the wait has timed out or was cancelled, or if this node has no leader.</returns>
     public async Task<long> WaitAsync(string name, long lease, TimeSpan wait, CancellationToken cancellationToken)
     {
         Waiter waiter = new(name, lease);
@@ -43,26 +46,29 @@ internal sealed class LockWaiters(NodeHost host)
 
     private async Task FollowAsync()
     {
-        for (LocksView? seen = null; Wake(ref seen) is { } revision;)
+        long leaderSeenMs = host.Clock.NowMs;
+        for (LocksView? seen = null; Wake(ref seen, endsAll: host.Clock.NowMs - leaderSeenMs >= MaxLeaderlessMs) is { } revision;)
         {
             if (await host.StartedReplica.WaitForRevisionAsync(revision + 1, host.Clock.NowMs + CheckMs) is not (RefusalReason.None or RefusalReason.TimedOut))
             {
                 await Task.Delay(RetryMs);
             }
+
+            leaderSeenMs = host.StartedReplica.Status.Leader.IsNone ? leaderSeenMs : host.Clock.NowMs;
         }
     }
 
     /// <returns>The revision that was checked; null if no request waits any more.</returns>
-    private long? Wake(ref LocksView? seen)
+    private long? Wake(ref LocksView? seen, bool endsAll)
     {
         lock (_gate)
         {
             KvView? view = host.StartedReplica.View;
             LocksView? locks = view?.Table<LocksView>();
-            if (locks != seen)
+            if (locks != seen || endsAll)
             {
                 seen = locks;
-                _waiting.RemoveWhere(waiter => waiter.TryWake(locks));
+                _waiting.RemoveWhere(waiter => waiter.TryWake(locks) || (endsAll && waiter.TrySetResult()));
             }
 
             _isFollowing = _waiting.Count > 0;

@@ -127,11 +127,13 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
     private async ValueTask<Problem?> StreamAsync(HttpContext context, KvRequest request, RangeCursor items)
     {
         bool isHead = HttpMethods.IsHead(context.Request.Method);
-        if (!isHead && await store.Responses.HoldAsync(context, ResponseMemoryLimiter.BytesFor(items.Measure().LongestBytes)) is { } refused)
+        PageBounds all = items.Measure();
+        if (!isHead && await store.Responses.HoldAsync(context, ResponseMemoryLimiter.BytesFor(all.LongestBytes)) is { } refused)
         {
             return refused;
         }
 
+        context.Response.Headers["RaftStore-Count"] = all.Items.ToString(CultureInfo.InvariantCulture);
         context.Response.ContentType = MediaTypes.Ndjson;
         PipeWriter writer = context.Response.BodyWriter;
         try
