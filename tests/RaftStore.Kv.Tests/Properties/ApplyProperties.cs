@@ -31,6 +31,12 @@ public sealed class ApplyProperties
     public void Apply_AnyLog_GivesTheSameOnANodeThatRestarts()
         => Step.Logs(Commands.Any, Gen.Enum<RulesVersion>(), Gen.Bool).Sample(AssertSameOnTwoNodes, iter: 6000, threads: 1, print: Step.Print);
 
+    // The property above found this case, but does not draw it in every run.
+    [Fact]
+    public void Restart_WithTheLowestLeaseId_GivesTheSameState()
+        => AssertSameOnTwoNodes(
+            [new(CommandGenerators.Encode(new GrantLeaseCommand(long.MinValue, 60_000))), new(CommandGenerators.Encode(new ExpireLeasesCommand(Term: 1)))]);
+
     [Fact]
     public void Apply_AnyTransactionOnTheLargestValues_GivesAResultThatCanBeSent()
     {
