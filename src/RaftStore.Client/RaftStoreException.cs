@@ -20,13 +20,13 @@ public interface IRaftStoreFailure
     WriteOutcome Outcome { get; }
 }
 
-/// <summary>A call failed. The message is one line that a user can read.</summary>
+/// <summary>A call failed. The message is one line that a user can read. If the outcome is unknown, the message begins by saying so.</summary>
 /// <param name="code">What went wrong.</param>
 /// <param name="outcome">What the call did to the store.</param>
 /// <param name="message">What went wrong, in one line.</param>
 /// <param name="innerException">The error of the connection, if any.</param>
 public sealed class RaftStoreException(RaftStoreErrorCode code, WriteOutcome outcome, string message, Exception? innerException = null)
-    : Exception(message, innerException), IRaftStoreFailure
+    : Exception(outcome == WriteOutcome.Unknown ? $"{Describe(outcome)} {message}" : message, innerException), IRaftStoreFailure
 {
     /// <summary>What went wrong.</summary>
     public RaftStoreErrorCode Code { get; } = code;

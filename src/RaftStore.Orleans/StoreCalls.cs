@@ -42,8 +42,7 @@ internal static class StoreCalls
         catch (Exception e) when (e is IRaftStoreFailure failure)
         {
             RaftStoreErrorCode code = (e as RaftStoreException)?.Code ?? RaftStoreErrorCode.Other;
-            string outcome = e.MayHaveBeenApplied() ? "failed, but may have been applied" : "failed";
-            throw new RaftStoreProviderException(code, failure.Outcome, $"The RaftStore request for '{key}' {outcome}: {e.Message}");
+            throw new RaftStoreProviderException(code, failure.Outcome, $"The RaftStore request for '{key}' failed: {e.Message}");
         }
     }
 }

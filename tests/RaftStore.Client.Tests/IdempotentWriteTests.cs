@@ -41,6 +41,8 @@ public sealed class IdempotentWriteTests
         using var server = new ScriptedServer((_, before) => before == 0 ? Reply.Close : Reply.Problem(507, "disk-full", outcome: "not-applied"));
         using RaftStoreClient client = Clients.Hasty(TimeSpan.FromSeconds(2), server.Endpoint);
 
-        Assert.Equal(WriteOutcome.Unknown, (await Clients.FailsAsync(() => client.PutAsync("a", "1", Options))).Outcome);
+        RaftStoreException failure = await Clients.FailsAsync(() => client.PutAsync("a", "1", Options));
+        Assert.Equal(WriteOutcome.Unknown, failure.Outcome);
+        Assert.StartsWith("The write may have been applied. ", failure.Message, StringComparison.Ordinal);
     }
 }

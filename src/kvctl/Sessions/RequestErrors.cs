@@ -20,6 +20,8 @@ internal static class RequestErrors
         (" in RaftStore-Cluster", ""),
         ("a majority of the nodes cannot be reached.", "a majority of the nodes cannot be reached (see kvctl status)."),
         (": it may have been applied, or may still be. Read the key before you write again", ""),
+        ("The write may have been applied. ", ""),
+        ("the option ClusterId", "--cluster-id"),
         ("'peer' must", "--peer must"),
         ("'client' must", "--client must"),
     ];
@@ -85,11 +87,7 @@ internal static class RequestErrors
     /// <summary>Returns the server's error message if there is one, otherwise the client-side error.</summary>
     private static string ReasonOf(RaftStoreException failure)
     {
-        if (failure is not { Status: >= 300, Detail: { Length: > 0 } detail })
-        {
-            return failure.Message.Replace("the option ClusterId", "--cluster-id", StringComparison.Ordinal).TrimEnd('.') + ".";
-        }
-
+        string detail = failure is { Status: >= 300, Detail.Length: > 0 } ? failure.Detail : failure.Message;
         foreach ((string api, string kvctl) in Translations)
         {
             detail = detail.Replace(api, kvctl, StringComparison.Ordinal);

@@ -50,7 +50,7 @@ public sealed class SimCommandTests
     [Fact]
     public void Get_WithoutTheSimulator_Works()
     {
-        string from = Path.GetDirectoryName(typeof(CommandRunner).Assembly.Location)!;
+        string from = Repository.OutputOf("kvctl");
         DirectoryInfo to = Directory.CreateTempSubdirectory("kvctl-");
         try
         {
