@@ -15,5 +15,6 @@ internal sealed class ManualClock : TimeProvider
     public void Advance(TimeSpan time) => Interlocked.Add(ref _ticks, time.Ticks);
 
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
-        base.CreateTimer(AreTimersStarved ? _ => { } : callback, state, dueTime, period);
+        base.CreateTimer(AreTimersStarved ? _ => { }
+    : callback, state, dueTime, period);
 }

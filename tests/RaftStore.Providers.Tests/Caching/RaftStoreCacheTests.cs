@@ -90,7 +90,9 @@ public sealed class RaftStoreCacheTests(SingleNode node) : CacheContractTests, I
         await Cache.SetAsync("sliding tick", [1], new() { SlidingExpiration = Tick });
         await Cache.SetAsync("never", [2], new()
         {
-            AbsoluteExpiration = DateTimeOffset.MaxValue, AbsoluteExpirationRelativeToNow = TimeSpan.MaxValue, SlidingExpiration = TimeSpan.MaxValue,
+            AbsoluteExpiration = DateTimeOffset.MaxValue,
+            AbsoluteExpirationRelativeToNow = TimeSpan.MaxValue,
+            SlidingExpiration = TimeSpan.MaxValue,
         });
 
         await Eventually.HoldsAsync("only one key is left", async () => (await node.Client.ListAsync(_prefix)).Entries.Count == 1);
