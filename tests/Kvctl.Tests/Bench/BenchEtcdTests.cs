@@ -81,7 +81,10 @@ public sealed class BenchEtcdTests
         {
             goes!.Dispose();
             return Reply.Close;
-        });
+        })
+        {
+            RefusesHttp2 = false,
+        };
 
         await Shell.RunAsync([goes.Endpoint, stays.Endpoint], interrupt.Token, "bench", "put", "--target", "etcd", "--clients", "2", "--duration", "30s");
 

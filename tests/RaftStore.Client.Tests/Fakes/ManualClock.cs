@@ -15,6 +15,9 @@ internal sealed class ManualClock : TimeProvider
     public void Advance(TimeSpan time) => Interlocked.Add(ref _ticks, time.Ticks);
 
     public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
-        base.CreateTimer(AreTimersStarved ? _ => { }
-    : callback, state, dueTime, period);
+        base.CreateTimer(AreTimersStarved ? Ignore : callback, state, dueTime, period);
+
+    private static void Ignore(object? state)
+    {
+    }
 }

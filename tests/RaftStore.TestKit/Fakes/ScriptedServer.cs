@@ -36,6 +36,9 @@ public sealed class ScriptedServer : IDisposable
     /// <summary>The response to the client's probe, <c>GET /livez</c>. The script is not asked, and the request is not recorded.</summary>
     public Reply Probe { get; set; } = Reply.Empty(200);
 
+    /// <summary>Whether to refuse the preface of HTTP/2, like a proxy that speaks only HTTP/1.1. If false, the script gets the preface.</summary>
+    public bool RefusesHttp2 { get; init; } = true;
+
     /// <summary>How many connections have carried a recorded request.</summary>
     public int Connections => Volatile.Read(ref _connections);
 
@@ -127,8 +130,7 @@ public sealed class ScriptedServer : IDisposable
 
     private Reply? BuiltIn(ScriptedRequest request) => request switch
     {
-        // Like a proxy that speaks only HTTP/1.1, refuse the preface of HTTP/2.
-        { Method: "PRI" } => Reply.Empty(400) with { ThenClose = true },
+        { Method: "PRI" } when RefusesHttp2 => Reply.Empty(400) with { ThenClose = true },
         { Target: "/livez" } => Probe,
         { Target: "/v1/cluster" } when Cluster is not null => Reply.Json(200, Cluster),
         _ => null,
