@@ -19,6 +19,9 @@ public enum RulesVersion
     /// <summary>Sizes, transactions and names have etcd's limits, and a leader change preserves each lease's remaining TTL.</summary>
     V4 = 4,
 
+    /// <summary>Prefixes can have quotas, members can have a placement, and the log identifies forwarded writes.</summary>
+    V5 = 5,
+
     /// <summary>The newest version that this build supports.</summary>
-    Latest = V4,
+    Latest = V5,
 }

@@ -16,4 +16,13 @@ public sealed record Member(NodeId Id, string Name, string PeerAddress, string C
 
     /// <summary>For a learner: the voter that it replaces. That voter leaves in the same change that promotes the learner.</summary>
     public NodeId Replaces { get; init; }
+
+    /// <summary>The failure domain that the member runs in (<c>--zone</c>); empty if it has none.</summary>
+    public string Zone { get; init; } = "";
+
+    /// <summary>Among healthy voters, one with the highest priority leads (<c>--leader-priority</c>).</summary>
+    public int LeaderPriority { get; init; }
+
+    /// <summary>True for a learner that is never promoted, never campaigns and never votes (<c>--read-replica</c>).</summary>
+    public bool IsReadReplica { get; init; }
 }
