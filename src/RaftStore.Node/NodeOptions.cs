@@ -9,9 +9,6 @@ public sealed record NodeOptions
     /// <summary>The id of this node's cluster. Messages from other clusters are dropped.</summary>
     public required ClusterId Cluster { get; init; }
 
-    /// <summary>This node's Raft group. Messages from other groups are refused.</summary>
-    public GroupId Group { get; init; }
-
     /// <summary>The newest rules version that this node offers to the cluster. Tests lower it to simulate an older build.</summary>
     public RulesVersion MaxRulesVersion { get; init; } = RulesVersion.Latest;
 

@@ -11,7 +11,7 @@ namespace RaftStore.Node;
 ///  8  u32  CRC-32C of the head from offset 12 onwards and of its first eight bytes
 /// 12  u8   kind
 /// 13  u8   version of the kind's body, 1
-/// 14  u16  group, 0
+/// 14  u16  reserved, 0
 /// 16  the body (the rest of the head), then the batches
 /// </code>
 /// </remarks>
@@ -35,7 +35,4 @@ public static class PeerFrames
         uint length = BinaryPrimitives.ReadUInt32LittleEndian(start);
         return length is >= HeaderBytes and <= MaxLengthBytes ? (int)length : -1;
     }
-
-    /// <summary>The group that a frame is for, so that a host with several replicas can route it.</summary>
-    public static GroupId GroupOf(ReadOnlySpan<byte> frame) => new(BinaryPrimitives.ReadUInt16LittleEndian(frame[14..]));
 }

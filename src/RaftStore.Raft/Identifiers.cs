@@ -40,17 +40,6 @@ public readonly record struct ClusterId(ulong Value)
     public override string ToString() => Value.ToString("x16", CultureInfo.InvariantCulture);
 }
 
-/// <summary>The id of a Raft group. The members of a group replicate one log. So far there is only group 0. Frames, records and snapshots contain the group's
-/// number, so that several groups can later share a connection or a log without a new format.</summary>
-public readonly record struct GroupId(ushort Value)
-{
-    /// <summary>The only group so far.</summary>
-    public static readonly GroupId First;
-
-    /// <summary>The id in decimal.</summary>
-    public override string ToString() => Value.ToString(CultureInfo.InvariantCulture);
-}
-
 /// <summary>An entry's index and the term of the leader that created it. Together they identify the whole log up to that entry (Log Matching Property, thesis
 /// §3.5).</summary>
 /// <param name="Index">1 for the first entry; 0 for the position before it.</param>

@@ -59,7 +59,7 @@ public sealed class MemoryAtStartTests(ITestOutputHelper output)
 
         await StartAsync(cluster, poor);
 
-        Assert.Contains("raftstore_snapshots_installed_total{group=\"0\"} 1", (await poor.Http.SendJsonAsync(HttpMethod.Get, "/metrics", null)).Body,
+        Assert.Contains("raftstore_snapshots_installed_total 1", (await poor.Http.SendJsonAsync(HttpMethod.Get, "/metrics", null)).Body,
             StringComparison.Ordinal);
         await StopAsync(poor);
         await StartAsync(cluster, poor);

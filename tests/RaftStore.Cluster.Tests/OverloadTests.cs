@@ -46,7 +46,7 @@ public sealed class OverloadTests
 
         await cluster.HoldsAsync($"no more than {MaxHeldBytes} bytes wait",
             () => Task.FromResult(writes.Count(write => !write.IsCompleted) <= MaxHeldBytes / ValueBytes), Deadline);
-        long bytesInLog = await MetricAsync(http, leader, "raftstore_raft_unapplied_bytes{group=\"0\"}");
+        long bytesInLog = await MetricAsync(http, leader, "raftstore_raft_unapplied_bytes");
         Assert.InRange(bytesInLog, ValueBytes, 64 << 20);
         Assert.Equal("v", (await leader.Http.GetAsync("before")).Value);
         Assert.Equal((leader.Name, term), ((await cluster.LeaderAsync()).Name, await cluster.TermAsync()));
@@ -66,7 +66,7 @@ public sealed class OverloadTests
         {
             await cluster.PutAsync(node, $"after/{node.Name}", "v");
             await cluster.HoldsAsync($"{node.Name} holds nothing back",
-                async () => await MetricAsync(http, node, "raftstore_raft_unapplied_bytes{group=\"0\"}") == 0, Deadline);
+                async () => await MetricAsync(http, node, "raftstore_raft_unapplied_bytes") == 0, Deadline);
         }
 
         for (int number = 0; number < ends.Length; number++)

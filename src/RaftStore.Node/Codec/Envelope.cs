@@ -5,9 +5,6 @@ namespace RaftStore.Node.Codec;
 /// <param name="Term">The sender's term, unless the message type says otherwise.</param>
 internal readonly record struct Envelope(ClusterId Cluster, NodeId From, NodeId To, long Term)
 {
-    /// <summary>The Raft group of the sender and the receiver. It is stored in the frame's header.</summary>
-    public GroupId Group { get; init; }
-
     public const int Bytes = 24;
 
     /// <summary>Where the message's own fields start.</summary>

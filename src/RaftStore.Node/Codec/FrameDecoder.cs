@@ -6,8 +6,7 @@ namespace RaftStore.Node.Codec;
 /// <summary>Decodes and validates frames. Every decoded message is well-formed, names the connected peer as its sender, and is addressed to this node. The
 /// decoder checks lengths before it allocates, and never throws on bad input.</summary>
 /// <param name="cluster">This node's cluster; frames from other clusters are refused.</param>
-/// <param name="group">This replica's group.</param>
-internal sealed class FrameDecoder(ClusterId cluster, NodeId self, GroupId group = default)
+internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
 {
     private const byte BodyVersion = 1;
 
@@ -43,9 +42,9 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self, GroupId group
             return $"a frame has kind {span[12]} and version {span[13]}, which this version does not know";
         }
 
-        if (PeerFrames.GroupOf(span) != group)
+        if (BinaryPrimitives.ReadUInt16LittleEndian(span[14..]) != 0)
         {
-            return $"a {kind} for group {PeerFrames.GroupOf(span)} arrived at group {group}";
+            return $"a {kind} has reserved bytes that are not zero";
         }
 
         if (expected != channel)

@@ -16,7 +16,7 @@ internal ref struct FrameWriter
         _head = GC.AllocateUninitializedArray<byte>(Envelope.MessageOffset + messageBytes);
         _head[12] = (byte)kind;
         _head[13] = BodyVersion;
-        BinaryPrimitives.WriteUInt16LittleEndian(_head.AsSpan(14), envelope.Group.Value);
+        BinaryPrimitives.WriteUInt16LittleEndian(_head.AsSpan(14), 0);
         _position = PeerFrames.HeaderBytes;
         UInt64(envelope.Cluster.Value);
         UInt32(envelope.From.Value);

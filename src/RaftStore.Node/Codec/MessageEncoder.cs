@@ -6,9 +6,9 @@ namespace RaftStore.Node.Codec;
 internal static class MessageEncoder
 {
     /// <summary>Encodes a message, and returns the channel on which to send it.</summary>
-    public static PeerFrame Encode(ClusterId cluster, Message message, out PeerChannel channel, GroupId group = default)
+    public static PeerFrame Encode(ClusterId cluster, Message message, out PeerChannel channel)
     {
-        Envelope envelope = new(cluster, message.From, message.To, message.Term) { Group = group };
+        Envelope envelope = new(cluster, message.From, message.To, message.Term);
         channel = message is AppendEntries or ForwardQuery ? PeerChannel.Bulk : PeerChannel.Control;
         return message switch
         {

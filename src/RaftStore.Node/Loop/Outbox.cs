@@ -4,13 +4,13 @@ namespace RaftStore.Node.Loop;
 
 /// <summary>Sends messages to the other members. Event loop only.</summary>
 /// <param name="sendFailed">Called with the receiver of each frame that was not sent.</param>
-internal sealed class Outbox(ClusterId cluster, GroupId group, IPeerTransport transport, Counters counters, Action<NodeId> sendFailed)
+internal sealed class Outbox(ClusterId cluster, IPeerTransport transport, Counters counters, Action<NodeId> sendFailed)
 {
     /// <summary>Sends a message.</summary>
     /// <returns>False if the message was certainly not sent.</returns>
     public bool Send(Message message)
     {
-        PeerFrame frame = MessageEncoder.Encode(cluster, message, out PeerChannel channel, group);
+        PeerFrame frame = MessageEncoder.Encode(cluster, message, out PeerChannel channel);
         return Send(message.To, channel, frame);
     }
 
@@ -33,5 +33,5 @@ internal sealed class Outbox(ClusterId cluster, GroupId group, IPeerTransport tr
     public void Follow(Configuration configuration) => transport.Follow(configuration);
 
     /// <summary>The envelope for a frame that does not come from the core.</summary>
-    public Envelope EnvelopeFor(RaftNode core, NodeId to) => new(cluster, core.Id, to, core.Term) { Group = group };
+    public Envelope EnvelopeFor(RaftNode core, NodeId to) => new(cluster, core.Id, to, core.Term);
 }

@@ -9,7 +9,7 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Runtime;
 
-/// <summary>One member of a Raft group. It connects the Raft core with the log, the state machine and the peers. One thread, the event loop, handles every
+/// <summary>One member of a cluster. It connects the Raft core with the log, the state machine and the peers. One thread, the event loop, handles every
 /// input and never waits for disk or network. A replica starts no threads: <see cref="NodeRuntime"/> or the simulator drives it. Thread-safe, except for the
 /// members marked "Event loop only".</summary>
 public sealed class Replica
@@ -29,7 +29,7 @@ public sealed class Replica
         _options = options;
         _tracing = options.Observer?.Tracing;
         _inputs = new InputQueue(options);
-        _decoder = new FrameDecoder(options.Cluster, options.Raft.Id, options.Group);
+        _decoder = new FrameDecoder(options.Cluster, options.Raft.Id);
         SnapshotFile? latest = start.Snapshots.Latest;
         SnapshotWorker = new SnapshotWorker(options, start.Snapshots, start.Quarantine, _inputs);
         LogFetchWorker = new LogFetchWorker(start.Log.Reader, _inputs);
@@ -39,7 +39,7 @@ public sealed class Replica
             Options = options,
             Core = Core,
             Inputs = _inputs,
-            Outbox = new Outbox(options.Cluster, options.Group, transport, _counters, ReportSendFailure),
+            Outbox = new Outbox(options.Cluster, transport, _counters, ReportSendFailure),
             Deadlines = new TimerWheel(start.Initial.NowMs),
             Ids = new RequestIdGenerator(options.Raft, start.Initial),
             Counters = _counters,
@@ -47,9 +47,6 @@ public sealed class Replica
         };
         _loop = new EventLoop(context, new LoopComponents(context, start, (SnapshotWorker, LogFetchWorker), latest, _writePool));
     }
-
-    /// <summary>The Raft group that this replica belongs to.</summary>
-    public GroupId Group => _options.Group;
 
     /// <summary>The node's status after the last iteration.</summary>
     public NodeStatus Status => _loop.Status;

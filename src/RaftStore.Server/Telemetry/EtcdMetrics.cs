@@ -31,7 +31,6 @@ internal static class EtcdMetrics
 
     private static Tag[] Translate(Tag tag, Dictionary<string, IMethod> methods) => tag switch
     {
-        { Key: "group" } => [],
         { Key: "peer" } => [new("To", tag.Value)],
         { Key: "code" } => [new("grpc_code", tag.Value is nameof(StatusCode.Cancelled) ? "Canceled" : tag.Value)],
         { Key: "method", Value: string name } when methods.TryGetValue(name, out IMethod? method) =>

@@ -38,67 +38,68 @@ internal sealed class ServerMetrics(
 
     private void DeclareRaft()
     {
-        Group("raftstore_raft_role", "1 for the node's current `role`, 0 for the others.", "role", () => Enum.GetValues<RaftRole>()
+        Member("raftstore_raft_role", "1 for the node's current `role`, 0 for the others.", "role", () => Enum.GetValues<RaftRole>()
             .Select(role => (JsonNamingPolicy.KebabCaseLower.ConvertName(role.ToString()), (double)Flag(role == node.Status.Role))));
-        Group("raftstore_raft_term", "The node's term, which rises with every election.", () => node.Status.Term);
-        Group("raftstore_raft_has_leader", "1 while the node knows a leader.", () => Flag(!node.Status.Leader.IsNone));
-        Group("raftstore_raft_commit_index", "The last entry known to be committed.", () => node.Status.CommitIndex);
-        Group("raftstore_raft_applied_index", "The last entry applied on this node.", () => node.Status.AppliedIndex);
-        Group("raftstore_raft_durable_index", "The last entry synced to this node's disk.", () => node.Status.DurableIndex);
-        Group("raftstore_raft_unapplied_bytes", "Bytes of the log not applied yet. Above 64 MiB, new writes are rejected.", () => node.Status.UnappliedBytes);
-        Group("raftstore_raft_first_index", "The first log entry kept in memory for followers that are behind.", () => node.Status.FirstIndex);
-        Group("raftstore_raft_snapshot_index", "The last entry in the latest durable snapshot.", () => node.Status.SnapshotIndex);
-        Group("raftstore_raft_members", "Voters in the current configuration.", () => node.Status.Configuration.Voters.Length);
-        Group("raftstore_raft_learners", "Learners in the current configuration.", () => node.Status.Configuration.Learners.Length);
-        Group("raftstore_raft_staleness_seconds", "The maximum staleness of a read on this node. Missing until a leader has contacted the node.",
+        Member("raftstore_raft_term", "The node's term, which rises with every election.", () => node.Status.Term);
+        Member("raftstore_raft_has_leader", "1 while the node knows a leader.", () => Flag(!node.Status.Leader.IsNone));
+        Member("raftstore_raft_commit_index", "The last entry known to be committed.", () => node.Status.CommitIndex);
+        Member("raftstore_raft_applied_index", "The last entry applied on this node.", () => node.Status.AppliedIndex);
+        Member("raftstore_raft_durable_index", "The last entry synced to this node's disk.", () => node.Status.DurableIndex);
+        Member("raftstore_raft_unapplied_bytes", "Bytes of the log not applied yet. Above 64 MiB, new writes are rejected.", () => node.Status.UnappliedBytes);
+        Member("raftstore_raft_first_index", "The first log entry kept in memory for followers that are behind.", () => node.Status.FirstIndex);
+        Member("raftstore_raft_snapshot_index", "The last entry in the latest durable snapshot.", () => node.Status.SnapshotIndex);
+        Member("raftstore_raft_members", "Voters in the current configuration.", () => node.Status.Configuration.Voters.Length);
+        Member("raftstore_raft_learners", "Learners in the current configuration.", () => node.Status.Configuration.Learners.Length);
+        Member("raftstore_raft_staleness_seconds", "The maximum staleness of a read on this node. Missing until a leader has contacted the node.",
             () => node.Status.FreshAsOfMs is >= 0 and long freshMs ? Math.Max(0, node.Clock.NowMs - freshMs) / 1e3 : null);
-        Group("raftstore_quarantined", "1 while the node's state is known to differ from the others'.", () => Flag(node.Status.Divergence is not null));
-        Group("raftstore_loading", "1 while the node loads a snapshot and serves no data.", () => Flag(node.Status.Loading is not null));
-        Group("raftstore_log_has_space", "0 while the disk is full and new entries are rejected.", () => Flag(node.Status.HasLogSpace));
-        Group("raftstore_disk_stuck", "1 while a log write has been pending for the maximum election timeout.", () => Flag(node.Status.IsDiskStuck));
+        Member("raftstore_quarantined", "1 while the node's state is known to differ from the others'.", () => Flag(node.Status.Divergence is not null));
+        Member("raftstore_loading", "1 while the node loads a snapshot and serves no data.", () => Flag(node.Status.Loading is not null));
+        Member("raftstore_log_has_space", "0 while the disk is full and new entries are rejected.", () => Flag(node.Status.HasLogSpace));
+        Member("raftstore_disk_stuck", "1 while a log write has been pending for the maximum election timeout.", () => Flag(node.Status.IsDiskStuck));
     }
 
     private void DeclareWork()
     {
-        Group("raftstore_raft_campaigns_total", "Elections that this node started.", () => node.Counters.Campaigns);
-        Group("raftstore_raft_leader_changes_total", "How often the known leader changed, or was lost.", () => node.Counters.LeaderChanges);
-        Group("raftstore_raft_leaders_seen_total", "How often the node found a new leader.", () => node.Counters.LeadersSeen);
-        Group("raftstore_raft_proposals_total", "Commands that this node appended as leader.", () => node.Counters.Proposals);
-        Group("raftstore_raft_applied_batches_total", "Batches applied. Entries per batch is the size of a group commit.", () => node.Counters.AppliedBatches);
-        Group("raftstore_raft_applied_entries_total", "Entries applied.", () => node.Counters.AppliedEntries);
-        Group("raftstore_raft_appends_dropped_total", "AppendEntries dropped because the disk was full or too much was waiting to be applied.",
+        Member("raftstore_raft_campaigns_total", "Elections that this node started.", () => node.Counters.Campaigns);
+        Member("raftstore_raft_leader_changes_total", "How often the known leader changed, or was lost.", () => node.Counters.LeaderChanges);
+        Member("raftstore_raft_leaders_seen_total", "How often the node found a new leader.", () => node.Counters.LeadersSeen);
+        Member("raftstore_raft_proposals_total", "Commands that this node appended as leader.", () => node.Counters.Proposals);
+        Member("raftstore_raft_applied_batches_total", "Batches applied. Entries per batch is the size of a group commit.",
+            () => node.Counters.AppliedBatches);
+        Member("raftstore_raft_applied_entries_total", "Entries applied.", () => node.Counters.AppliedEntries);
+        Member("raftstore_raft_appends_dropped_total", "AppendEntries dropped because the disk was full or too much was waiting to be applied.",
             () => node.Counters.AppendsDropped);
-        Group("raftstore_reads_confirmed_total", "Linearizable reads confirmed.", () => node.Counters.ConfirmedReads);
-        Group("raftstore_read_rounds_total", "ReadIndex rounds. One round serves every read that waits.", () => node.Counters.ReadRounds);
-        Group("raftstore_writes_forwarded_total", "Writes forwarded to the leader.", () => node.Counters.ForwardedWrites);
-        Group("raftstore_writes_served_for_peers_total", "Writes proposed for other members.", () => node.Counters.ForwardedWritesServed);
-        Group("raftstore_writes_refused_total", "Writes rejected because a queue, a table, memory or the disk was full.", () => node.Counters.RefusedWrites);
-        Group("raftstore_writes_timed_out_total", "Writes that timed out.", () => node.Counters.TimedOutWrites);
-        Group("raftstore_writes_failed_total", "Writes from this node's clients that failed in Raft, for any reason.", () => node.Counters.FailedWrites);
-        Group("raftstore_waiters", "Requests that are waiting for the cluster.", () => node.Counters.Waiters);
-        Group("raftstore_snapshots_taken_total", "Snapshots written.", () => node.Counters.SnapshotsTaken);
-        Group("raftstore_snapshots_failed_total", "Snapshots abandoned because the disk was full.", () => node.Counters.SnapshotsFailed);
-        Group("raftstore_snapshots_sent_total", "Snapshots sent to a follower and installed there.", () => node.Counters.SnapshotsSent);
-        Group("raftstore_snapshots_installed_total", "Snapshots received and installed.", () => node.Counters.SnapshotsInstalled);
-        Group("raftstore_snapshots_refused_total", "Snapshots received damaged and dropped.", () => node.Counters.SnapshotsRefused);
-        Group("raftstore_node_frames_sent_total", "Frames passed to the peer connections.", () => node.Counters.FramesSent);
-        Group("raftstore_node_frames_dropped_total", "Frames dropped because a connection or the input queue was full.", () => node.Counters.FramesDropped);
-        Group("raftstore_node_frames_refused_total", "Frames that were malformed or not from a member.", () => node.Counters.FramesRefused);
+        Member("raftstore_reads_confirmed_total", "Linearizable reads confirmed.", () => node.Counters.ConfirmedReads);
+        Member("raftstore_read_rounds_total", "ReadIndex rounds. One round serves every read that waits.", () => node.Counters.ReadRounds);
+        Member("raftstore_writes_forwarded_total", "Writes forwarded to the leader.", () => node.Counters.ForwardedWrites);
+        Member("raftstore_writes_served_for_peers_total", "Writes proposed for other members.", () => node.Counters.ForwardedWritesServed);
+        Member("raftstore_writes_refused_total", "Writes rejected because a queue, a table, memory or the disk was full.", () => node.Counters.RefusedWrites);
+        Member("raftstore_writes_timed_out_total", "Writes that timed out.", () => node.Counters.TimedOutWrites);
+        Member("raftstore_writes_failed_total", "Writes from this node's clients that failed in Raft, for any reason.", () => node.Counters.FailedWrites);
+        Member("raftstore_waiters", "Requests that are waiting for the cluster.", () => node.Counters.Waiters);
+        Member("raftstore_snapshots_taken_total", "Snapshots written.", () => node.Counters.SnapshotsTaken);
+        Member("raftstore_snapshots_failed_total", "Snapshots abandoned because the disk was full.", () => node.Counters.SnapshotsFailed);
+        Member("raftstore_snapshots_sent_total", "Snapshots sent to a follower and installed there.", () => node.Counters.SnapshotsSent);
+        Member("raftstore_snapshots_installed_total", "Snapshots received and installed.", () => node.Counters.SnapshotsInstalled);
+        Member("raftstore_snapshots_refused_total", "Snapshots received damaged and dropped.", () => node.Counters.SnapshotsRefused);
+        Member("raftstore_node_frames_sent_total", "Frames passed to the peer connections.", () => node.Counters.FramesSent);
+        Member("raftstore_node_frames_dropped_total", "Frames dropped because a connection or the input queue was full.", () => node.Counters.FramesDropped);
+        Member("raftstore_node_frames_refused_total", "Frames that were malformed or not from a member.", () => node.Counters.FramesRefused);
     }
 
     private void DeclareStore()
     {
-        Group("raftstore_store_revision", "The store's revision.", () => node.View?.Revision);
-        Group("raftstore_store_compacted_revision", "The oldest revision that can be read.", () => node.View?.CompactedRevision);
-        Group("raftstore_store_keys", "Live keys.", () => node.View?.KeyCount);
-        Group("raftstore_store_bytes", "Bytes of keys and values, old versions included.", () => node.View?.StoredBytes);
-        Group("raftstore_store_cluster_time_seconds", "Cluster time of the last applied entry.", () => node.View?.ClusterTimeMs / 1e3);
-        Group("raftstore_quota_used_bytes", "Bytes that count towards the quota.", () => node.View?.UsedBytes);
-        Group("raftstore_quota_live_bytes", "The bytes that must stay below the limit. History counts only towards a node's own --quota.",
+        Member("raftstore_store_revision", "The store's revision.", () => node.View?.Revision);
+        Member("raftstore_store_compacted_revision", "The oldest revision that can be read.", () => node.View?.CompactedRevision);
+        Member("raftstore_store_keys", "Live keys.", () => node.View?.KeyCount);
+        Member("raftstore_store_bytes", "Bytes of keys and values, old versions included.", () => node.View?.StoredBytes);
+        Member("raftstore_store_cluster_time_seconds", "Cluster time of the last applied entry.", () => node.View?.ClusterTimeMs / 1e3);
+        Member("raftstore_quota_used_bytes", "Bytes that count towards the quota.", () => node.View?.UsedBytes);
+        Member("raftstore_quota_live_bytes", "The bytes that must stay below the limit. History counts only towards a node's own --quota.",
             () => Quota()?.UsedBytes);
-        Group("raftstore_quota_history_bytes", "The part of the used quota that is history. Puts displace it.", () => node.View?.HistoryBytes);
-        Group("raftstore_quota_limit_bytes", "The quota. When it is reached, puts are rejected.", () => Quota()?.LimitBytes);
-        Group("raftstore_quota_alarm", "1 if the store is nearly full, or read-only.", () => Quota() is { } quota ? Flag(quota.HasAlarm) : null);
+        Member("raftstore_quota_history_bytes", "The part of the used quota that is history. Puts displace it.", () => node.View?.HistoryBytes);
+        Member("raftstore_quota_limit_bytes", "The quota. When it is reached, puts are rejected.", () => Quota()?.LimitBytes);
+        Member("raftstore_quota_alarm", "1 if the store is nearly full, or read-only.", () => Quota() is { } quota ? Flag(quota.HasAlarm) : null);
     }
 
     private void DeclareServer()
@@ -164,14 +165,11 @@ internal sealed class ServerMetrics(
     private void Add(string name, string help, string label, Func<IEnumerable<(string Label, double Value)>> read) =>
         Observe(name, help, () => read().Select(one => new Measurement<double>(one.Value, Tag(label, one.Label))));
 
-    /// <summary>Declares a metric of the Raft group. The metric is omitted until the node has started.</summary>
-    private void Group(string name, string help, Func<double?> read) =>
-        Observe(name, help, () => node.IsStarted && read() is { } value ? [new(value, GroupTag())] : []);
+    /// <summary>Declares a metric that is omitted until the node has started as a member of a cluster.</summary>
+    private void Member(string name, string help, Func<double?> read) => Add(name, help, () => node.IsStarted ? read() : null);
 
-    private void Group(string name, string help, string label, Func<IEnumerable<(string Label, double Value)>> read) =>
-        Observe(name, help, () => node.IsStarted ? read().Select(one => new Measurement<double>(one.Value, GroupTag(), Tag(label, one.Label))) : []);
-
-    private KeyValuePair<string, object?> GroupTag() => Tag("group", node.Group.ToString());
+    private void Member(string name, string help, string label, Func<IEnumerable<(string Label, double Value)>> read) =>
+        Add(name, help, label, () => node.IsStarted ? read() : []);
 
     /// <summary>As usual in Prometheus, a name that ends in <c>_total</c> is a counter.</summary>
     private void Observe(string name, string help, Func<IEnumerable<Measurement<double>>> read) => _ = name.EndsWith("_total", StringComparison.Ordinal)

@@ -85,9 +85,6 @@ internal sealed class NodeService(NodeHost host, ServerSettings settings)
     /// <summary>The node's latest status; null before it has started.</summary>
     public NodeStatus? StatusOrNull => host.Replica?.Status;
 
-    /// <summary>The node's Raft group. Needs <see cref="IsStarted"/>.</summary>
-    public GroupId Group => host.StartedReplica.Group;
-
     /// <summary>Counters for metrics. Needs <see cref="IsStarted"/>.</summary>
     public NodeCounters Counters => host.StartedReplica.Counters;
 

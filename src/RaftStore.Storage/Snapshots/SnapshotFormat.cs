@@ -13,7 +13,7 @@ namespace RaftStore.Storage.Snapshots;
 /// <code>
 ///  0  u32  magic "RSSN"
 ///  4  u16  format, 2
-///  6  u16  group, 0
+///  6  u16  zero
 ///  8  u32  length of the header in bytes, its checksum included
 /// 12  u32  length of the configuration in bytes
 /// 16  u64  cluster id
@@ -124,13 +124,6 @@ internal static class SnapshotFormat
         }
 
         ushort format = BinaryPrimitives.ReadUInt16LittleEndian(start[4..]);
-        ushort group = BinaryPrimitives.ReadUInt16LittleEndian(start[6..]);
-        if (group != GroupId.First.Value)
-        {
-            throw new DataDirectoryException(path, offset + 6,
-                $"the snapshot belongs to group {group}, but this version knows only group {GroupId.First}. Start a newer version of RaftStore");
-        }
-
         if (format != Format)
         {
             throw new DataDirectoryException(path, offset + 4,

@@ -22,8 +22,7 @@ internal enum RecordKind : byte
 ///  8  u64  sequence of the segment
 /// 16  u64  offset of this record in it
 /// 24  u8   kind
-/// 25  zero
-/// 26  u16  group, 0
+/// 25  three zero bytes
 /// 28  u32  epoch: how many times the log had been opened
 /// 32  u32  length of the body in bytes, without padding
 /// 36  u32  checksum of the body: for a batch, the CRC in its first four bytes; otherwise the body's CRC-32C
@@ -36,9 +35,6 @@ internal enum RecordKind : byte
 internal readonly record struct RecordHeader(
     uint Chain, LogPosition Position, RecordKind Kind, uint Epoch, uint BodyBytes, uint BodyCrc, long CommitIndex, LogPosition ProvenDurable)
 {
-    /// <summary>The group that the log belongs to.</summary>
-    internal GroupId Group { get; private init; }
-
     internal const int Bytes = 64;
     internal const int EntryIdBytes = 16;
     internal const int Alignment = 8;
@@ -90,9 +86,6 @@ internal readonly record struct RecordHeader(
                 BinaryPrimitives.ReadUInt32LittleEndian(source[36..]),
                 BinaryPrimitives.ReadInt64LittleEndian(source[40..]),
                 new LogPosition(BinaryPrimitives.ReadInt64LittleEndian(source[48..]), BinaryPrimitives.ReadInt64LittleEndian(source[56..])))
-            {
-                Group = new GroupId(BinaryPrimitives.ReadUInt16LittleEndian(source[26..])),
-            }
             : default;
         return intact;
     }

@@ -44,7 +44,7 @@ internal static class RecordReader
             return RecordScanResult.Stale;
         }
 
-        bool isValid = header.Group == GroupId.First && header.Epoch <= maxEpoch && header.CommitIndex >= 0 && header.ProvenDurable <= position
+        bool isValid = header.Epoch <= maxEpoch && header.CommitIndex >= 0 && header.ProvenDurable <= position
             && header.Kind switch
             {
                 RecordKind.Batch => header.BodyBytes is >= EntryBatch.HeaderBytes + EntryBatch.EntryHeaderBytes and <= EntryBatch.MaxLengthBytes,

@@ -136,12 +136,12 @@ public sealed class ClusterApiTests(OneNode node)
         Assert.Equal(PrometheusExporter.MediaType, answer.Content.Headers.ContentType?.ToString());
         Assert.All(text.Split('\n', StringSplitOptions.RemoveEmptyEntries),
             line => Assert.Matches(@"^(# (HELP|TYPE) [a-z_]+ .+|[a-z_]+(\{[a-z_]+=""[^""]*""(,[a-z_]+=""[^""]*"")*\})? (\+Inf|[0-9.E+-]+))$", line));
-        Assert.Contains("raftstore_raft_role{group=\"0\",role=\"leader\"} 1\n", text, StringComparison.Ordinal);
+        Assert.Contains("raftstore_raft_role{role=\"leader\"} 1\n", text, StringComparison.Ordinal);
         Assert.Matches("raftstore_http_requests_total\\{route=\"key\",method=\"PUT\",status=\"200\"\\} [1-9]", text);
         Assert.Matches("raftstore_http_requests_total\\{route=\"key\",method=\"GET\",status=\"404\"\\} [1-9]", text);
         Assert.Matches("raftstore_http_request_duration_seconds_bucket\\{route=\"key\",method=\"PUT\",le=\"\\+Inf\"\\} [1-9]", text);
-        Assert.Matches("raftstore_raft_proposals_total\\{group=\"0\"\\} [1-9]", text);
-        Assert.Matches("raftstore_store_revision\\{group=\"0\"\\} [1-9]", text);
+        Assert.Matches("raftstore_raft_proposals_total [1-9]", text);
+        Assert.Matches("raftstore_store_revision [1-9]", text);
         Assert.Matches("process_resident_memory_bytes [1-9]", text);
     }
 }

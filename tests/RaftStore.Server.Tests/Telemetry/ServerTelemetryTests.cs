@@ -77,18 +77,16 @@ public sealed class ServerTelemetryTests(OneNode node)
             `GET /metrics` returns these in the Prometheus text format. A program that embeds the server can also listen to the meter
             `{RequestTelemetry.SourceName}`, and to the activity source of the same name, which has the [spans](../monitoring.md#traces).
 
-            Metrics that describe the Raft group have the label `group`. It is always `0`. They are missing until the node is a member of a cluster, and
-            those of the store are also missing while it loads a snapshot.
+            Raft's metrics are missing until the node is a member of a cluster. Those of the store are also missing while it loads a snapshot.
 
-            | name | type | group | meaning |
-            | --- | --- | --- | --- |
+            | name | type | meaning |
+            | --- | --- | --- |
 
             """);
         foreach ((int i, string line) in lines.Index().Where(entry => entry.Item.StartsWith("# HELP ", StringComparison.Ordinal)))
         {
             string[] help = line.Split(' ', 4);
-            string group = lines[i + 2].Contains("{group=", StringComparison.Ordinal) ? "yes" : "";
-            page.AppendJoin("", "| `", help[2], "` | ", lines[i + 1].Split(' ')[3], " | ", group, " | ", help[3], " |\n");
+            page.AppendJoin("", "| `", help[2], "` | ", lines[i + 1].Split(' ')[3], " | ", help[3], " |\n");
         }
 
         page.Append("\nThe values of `route` are:\n");
