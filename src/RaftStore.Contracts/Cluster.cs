@@ -29,6 +29,9 @@ public sealed record ClusterStatus(
 /// <param name="AutoPromote">Only for a learner: whether the leader promotes it once it has caught up.</param>
 /// <param name="Replaces">Only for a learner: the id of the member to remove when the learner is promoted, or null.</param>
 /// <param name="Version">The member's program version when the responding node last connected to it; absent if unknown.</param>
+/// <param name="Zone">The member's <c>--zone</c>; absent if it has none.</param>
+/// <param name="LeaderPriority">The member's <c>--leader-priority</c>; absent if it is 0.</param>
+/// <param name="ReadReplica">True for a learner that serves clients and never votes (<c>--read-replica</c>); otherwise absent.</param>
 public sealed record ClusterMember(
     string Id,
     string Name,
@@ -46,7 +49,10 @@ public sealed record ClusterMember(
     bool? CaughtUp = null,
     bool? AutoPromote = null,
     [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? Replaces = null,
-    string? Version = null);
+    string? Version = null,
+    string? Zone = null,
+    int? LeaderPriority = null,
+    bool? ReadReplica = null);
 
 /// <summary>The progress of a snapshot that is sent to a member.</summary>
 /// <param name="HeldBytes">Bytes that the member has received.</param>
@@ -61,7 +67,19 @@ public sealed record SnapshotTransfer(long HeldBytes, long Bytes);
 /// <param name="Instance">Sent only by a node that adds itself: the id of its data directory, as 16 hexadecimal digits.</param>
 /// <param name="Rejoin">Only with <paramref name="Instance"/>. If true, the node replaces the existing member with the same name and peer address, which had a
 /// different data directory.</param>
-public sealed record AddMemberRequest(string Name, string Peer, string? Client = null, bool? Promote = null, string? Instance = null, bool? Rejoin = null);
+/// <param name="Zone">The member's zone, with the syntax of a name. Once the node runs, its own <c>--zone</c> applies. Ignored before rules version 5.</param>
+/// <param name="LeaderPriority">-1,000,000 to 1,000,000. Once the node runs, its own <c>--leader-priority</c> applies. Ignored before rules version 5.</param>
+/// <param name="ReadReplica">If true, the member is a read replica and is never promoted. Needs rules version 5.</param>
+public sealed record AddMemberRequest(
+    string Name,
+    string Peer,
+    string? Client = null,
+    bool? Promote = null,
+    string? Instance = null,
+    bool? Rejoin = null,
+    string? Zone = null,
+    int? LeaderPriority = null,
+    bool? ReadReplica = null);
 
 /// <summary>The body of <c>PATCH /v1/cluster/members/{member}</c>: a new peer address, a new client URL, or both.</summary>
 public sealed record UpdateMemberRequest(string? Peer = null, string? Client = null);
@@ -79,7 +97,8 @@ public sealed record MemberChangeResponse(
     byte[]? Configuration = null);
 
 /// <summary>A member without its replication state; see <see cref="ClusterMember"/>.</summary>
-public sealed record MemberInfo(string Id, string Name, string? Role = null, string? Peer = null, string? Client = null);
+public sealed record MemberInfo(
+    string Id, string Name, string? Role = null, string? Peer = null, string? Client = null, string? Zone = null, bool? ReadReplica = null);
 
 /// <summary>The body of <c>POST /v1/cluster/transfer</c>.</summary>
 /// <param name="To">The id or name of the next leader; absent for the best candidate.</param>

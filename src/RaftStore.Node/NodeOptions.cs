@@ -16,6 +16,12 @@ public sealed record NodeOptions
     /// rules version to this value.</summary>
     public RulesVersion BootstrapRulesVersion { get; init; } = RulesVersion.Latest;
 
+    /// <summary>This node's zone; empty for none. The node writes it to the configuration once rules version 5 is active.</summary>
+    public string Zone { get; init; } = "";
+
+    /// <summary>This node's leader priority. It is written to the configuration with <see cref="Zone"/>.</summary>
+    public int LeaderPriority { get; init; }
+
     /// <summary>Maximum bytes of proposals and reads that may wait for the event loop. Further requests are refused.</summary>
     public long MaxInputBytes { get; init; } = 32L << 20;
 

@@ -26,6 +26,16 @@ public sealed class RaftStoreServerOptions
     /// one-node cluster.</summary>
     public IReadOnlyDictionary<string, string>? InitialCluster { get; init; }
 
+    /// <summary>The node's failure domain, such as an availability zone (<c>--zone</c>): 1 to 63 letters, digits, '.', '_' or '-'. Null for none.</summary>
+    public string? Zone { get; init; }
+
+    /// <summary>Leadership moves to a healthy voter with the highest priority (<c>--leader-priority</c>): -1,000,000 to 1,000,000; 0 by default.</summary>
+    public int LeaderPriority { get; init; }
+
+    /// <summary>True to join as a read replica, which never votes (<c>--read-replica</c>). Needs <c>join</c> or <c>discover</c> in
+    /// <see cref="Flags"/>.</summary>
+    public bool IsReadReplica { get; init; }
+
     /// <summary>The node's memory budget in bytes, from 128 MiB to 1 TiB (<c>--max-memory</c>). The default is all the memory that the process may use, so set
     /// a budget if the rest of the process needs much memory.</summary>
     public long? MaxMemoryBytes { get; init; }
@@ -52,6 +62,9 @@ public sealed class RaftStoreServerOptions
         Set("peer-listen", PeerListenAddress ?? (InitialCluster is null && !Flags.ContainsKey("cluster") ? "127.0.0.1:0" : null), nameof(PeerListenAddress));
         Set("cluster", InitialCluster is null ? null : string.Join(',', InitialCluster.Select(pair => $"{pair.Key}={pair.Value}")), nameof(InitialCluster));
         Set("max-memory", MaxMemoryBytes?.ToString(System.Globalization.CultureInfo.InvariantCulture), nameof(MaxMemoryBytes));
+        Set("zone", Zone, nameof(Zone));
+        Set("leader-priority", LeaderPriority.ToString(System.Globalization.CultureInfo.InvariantCulture), nameof(LeaderPriority));
+        Set("read-replica", IsReadReplica ? "true" : null, nameof(IsReadReplica));
         foreach ((string name, string value) in Flags)
         {
             Set(name, value, $"Flags[\"{name}\"]");

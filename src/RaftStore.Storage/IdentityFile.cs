@@ -114,6 +114,13 @@ internal static class IdentityFile
                 json.WriteNumber("replaces", member.Replaces.Value);
             }
 
+            if (member.HasPlacement)
+            {
+                json.WriteString("zone", member.Zone);
+                json.WriteNumber("leaderPriority", member.LeaderPriority);
+                json.WriteBoolean("readReplica", member.IsReadReplica);
+            }
+
             json.WriteEndObject();
         }
 
@@ -128,6 +135,9 @@ internal static class IdentityFile
             Instance = member.TryGetProperty("instance", out JsonElement instance) ? Hex(instance) : 0,
             AutoPromote = member.TryGetProperty("promotesItself", out JsonElement promotes) && promotes.GetBoolean(),
             Replaces = member.TryGetProperty("replaces", out JsonElement replaced) ? new NodeId(replaced.GetUInt32()) : NodeId.None,
+            Zone = member.TryGetProperty("zone", out _) ? Text(member, "zone") : "",
+            LeaderPriority = member.TryGetProperty("leaderPriority", out JsonElement priority) ? priority.GetInt32() : 0,
+            IsReadReplica = member.TryGetProperty("readReplica", out JsonElement replica) && replica.GetBoolean(),
         };
 
     private static NodeIdentity Read(string path, JsonElement root)

@@ -27,6 +27,7 @@ internal sealed class JoinClient : IDisposable
     private readonly ILogger _log;
     private readonly HttpClient _client;
     private readonly CancellationTokenSource _stop = new();
+    private bool _sendsPlacement;
     private volatile string _detail = "asking the cluster to add this node";
 
     /// <summary>Creates the client. It sends nothing yet.</summary>
@@ -38,6 +39,7 @@ internal sealed class JoinClient : IDisposable
         _settings = settings;
         _instance = instance;
         _urls = urls;
+        _sendsPlacement = settings.Zone.Length > 0 || settings.LeaderPriority != 0;
         _log = log;
         SocketsHttpHandler handler = new() { AllowAutoRedirect = false, UseProxy = false };
         if (credentials is not null)
@@ -107,6 +109,13 @@ internal sealed class JoinClient : IDisposable
             string reason = problem?.Type == ErrorTypes.NotReady ? "it is not in a cluster yet, or has no leader"
                 : problem?.Detail ?? $"it responded with status {(int)response.StatusCode}";
 
+            if (response.StatusCode == HttpStatusCode.BadRequest && _sendsPlacement && !_settings.IsReadReplica)
+            {
+                // An older build refuses fields that it does not know. This node publishes them after the upgrade.
+                _sendsPlacement = false;
+                return null;
+            }
+
             // A retry may succeed: perhaps the cluster cannot resolve this node's address yet.
             bool mayPass = problem?.Type == ErrorTypes.MemberUnreachable;
             if (!mayPass && response.StatusCode is HttpStatusCode.Conflict or HttpStatusCode.BadRequest or HttpStatusCode.NotFound)
@@ -138,7 +147,9 @@ internal sealed class JoinClient : IDisposable
     private ByteArrayContent Body()
     {
         AddMemberRequest member = new(_settings.Name, _settings.PeerAdvertise, _settings.Advertise,
-            Instance: _instance.ToString("x16", CultureInfo.InvariantCulture), Rejoin: _settings.Rejoins ? true : null);
+            Instance: _instance.ToString("x16", CultureInfo.InvariantCulture), Rejoin: _settings.Rejoins ? true : null,
+            Zone: _sendsPlacement ? _settings.Zone : null, LeaderPriority: _sendsPlacement ? _settings.LeaderPriority : null,
+            ReadReplica: _settings.IsReadReplica ? true : null);
         ByteArrayContent content = new(JsonSerializer.SerializeToUtf8Bytes(member, ApiJson.Default.AddMemberRequest));
         content.Headers.ContentType = new MediaTypeHeaderValue("application/json");
         return content;

@@ -158,6 +158,8 @@ internal sealed class RunningNode : IDisposable
             },
             Cluster = identity.Cluster,
             BootstrapRulesVersion = (Kv.RulesVersion)identity.BootstrapRulesVersion,
+            Zone = settings.Zone,
+            LeaderPriority = settings.LeaderPriority,
             Observer = observer,
             SnapshotLogBytes = settings.SnapshotLogBytes,
             MaxInputBytes = budget.QueuedBytes,

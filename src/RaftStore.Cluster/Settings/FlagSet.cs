@@ -158,14 +158,15 @@ internal sealed class FlagSet
     }
 
     /// <summary>A whole number from <paramref name="min"/> to <paramref name="max"/>.</summary>
-    public int Number(string name, int fallback, int min, int max, string description)
+    public int Number(string name, int fallback, int min, int max, string description, string? shownDefault = null)
     {
-        if (Declare(name, "NUMBER", description, (fallback, min, max), number => number.ToString(CultureInfo.InvariantCulture), null) is not { } text)
+        if (Declare(name, "NUMBER", description, (fallback, min, max), number => number.ToString(CultureInfo.InvariantCulture), shownDefault) is not { } text)
         {
             return fallback;
         }
 
-        return int.TryParse(text, NumberStyles.None, CultureInfo.InvariantCulture, out int value) && value >= min && value <= max
+        NumberStyles style = min < 0 ? NumberStyles.AllowLeadingSign : NumberStyles.None;
+        return int.TryParse(text, style, CultureInfo.InvariantCulture, out int value) && value >= min && value <= max
             ? value : throw Invalid(name, $"must be a whole number from {min} to {max}.");
     }
 

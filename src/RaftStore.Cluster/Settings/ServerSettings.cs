@@ -12,6 +12,9 @@ internal sealed record ServerSettings(FlagSet Flags)
     /// <summary>The maximum number of initial members. In a larger cluster, each write would need more than eight acknowledgements.</summary>
     public const int MaxInitialMembers = 15;
 
+    /// <summary>The largest leader priority; its negation is the smallest. Only the order of priorities matters.</summary>
+    public const int MaxLeaderPriority = Million;
+
     private const int Second = 1000, Minute = 60 * Second, Hour = 60 * Minute, Million = 1_000_000;
     private const long KiB = 1L << 10, MiB = 1L << 20, GiB = 1L << 30, TiB = 1L << 40;
 
@@ -58,6 +61,16 @@ internal sealed record ServerSettings(FlagSet Flags)
     public bool Rejoins { get; } = Flags.Switch("rejoin",
         "With --join or --discover: if the data directory is empty, this node replaces the member that has its name and peer address. It gets a new id, and "
         + "a majority of the members must be running. Without this flag, the node is refused until you run kvctl member replace.");
+
+    public bool IsReadReplica { get; init; } = Flags.Switch("read-replica",
+        "With --join or --discover: this node joins as a read replica. It serves reads and watches, forwards writes, and never votes or leads.");
+
+    public string Zone { get; init; } = Flags.Text("zone", "NAME",
+        "This node's failure domain, such as an availability zone or a rack: 1 to 63 letters, digits, '.', '_' or '-'. kvctl status then says which zone's "
+        + "loss the cluster survives, and clients can read from their own zone.") ?? "";
+
+    public int LeaderPriority { get; init; } = Flags.Number("leader-priority", 0, -MaxLeaderPriority, MaxLeaderPriority,
+        "Leadership moves to a voter with the highest priority, once that voter has been healthy for a while.", "0");
 
     public string Advertise { get; init; } = Flags.Text("advertise", "URL", "The URL of this node that clients are given.", "the first of --listen") ?? "";
 

@@ -25,6 +25,7 @@ internal static class SettingsLoader
         }
 
         CheckName(flags, given.Name, listed);
+        CheckPlacement(given, joins);
         CheckSecurity(given);
         InitialMember? own = listed.FirstOrDefault(member => member.Name == given.Name);
         ClientUrl[] listen = Listen(flags, given.Listen, given.IsInsecure || flags.Has("tls-cert"));
@@ -146,6 +147,19 @@ internal static class SettingsLoader
         if (!listed.IsEmpty && listed.All(member => member.Name != name))
         {
             throw flags.Invalid("name", $"is not in --cluster, which has {names}: correct one of the two.");
+        }
+    }
+
+    private static void CheckPlacement(ServerSettings given, bool joins)
+    {
+        if (given.Zone.Length > 0 && !NodeName.IsValid(given.Zone))
+        {
+            throw given.Flags.Invalid("zone", $"is not a zone's name: {NodeName.Rule}.");
+        }
+
+        if (given.IsReadReplica && (!joins || given.BootstrapExpect > 0))
+        {
+            throw new SettingsException("--read-replica joins a running cluster: give --join or --discover, and leave out --cluster and --bootstrap-expect.");
         }
     }
 

@@ -95,6 +95,9 @@ internal static class AdminCodec
         AutoPromote = add.AutoPromote,
         Replaces = add.Replaces.Value,
         Instance = add.Instance,
+        Zone = add.Zone,
+        LeaderPriority = add.LeaderPriority,
+        IsReadReplica = add.IsReadReplica,
     };
 
     private static MemberUpdateRecord ToRecord(MemberUpdate update) => new()
@@ -104,6 +107,9 @@ internal static class AdminCodec
         ClientAddress = update.ClientAddress,
         Instance = update.Instance,
         Name = update.Name,
+        Zone = update.Zone,
+        LeaderPriority = update.LeaderPriority,
+        MakesReadReplica = update.MakesReadReplica,
     };
 
     private static AdminAction? ActionOf(AdminRequestRecord record) => record switch
@@ -114,7 +120,8 @@ internal static class AdminCodec
             add.ClientAddress,
             add.AutoPromote,
             new NodeId(add.Replaces),
-            add.Instance)),
+            add.Instance)
+        { Zone = add.Zone, LeaderPriority = add.LeaderPriority, IsReadReplica = add.IsReadReplica }),
         { Promote: { } learner } => new MembershipAction(new LearnerPromotion(new NodeId(learner))),
         { Remove: { } remove } => new MembershipAction(new MemberRemoval(new NodeId(remove.Id), remove.Force)),
         { Update: { } update } when IsValid(update) => new MembershipAction(new MemberUpdate(
@@ -122,13 +129,13 @@ internal static class AdminCodec
             update.PeerAddress,
             update.ClientAddress,
             update.Instance)
-        { Name = update.Name }),
+        { Name = update.Name, Zone = update.Zone, LeaderPriority = update.LeaderPriority, MakesReadReplica = update.MakesReadReplica }),
         { Repair: { } repair } => new RepairAction(new NodeId(repair.Id), repair.Trusts),
         { TransferTo: { } target } => new TransferAction(new NodeId(target)),
         _ => null,
     };
 
-    private static bool IsValid(LearnerAdditionRecord add) => add.Name.Length is > 0 and <= MaxNameLength
+    private static bool IsValid(LearnerAdditionRecord add) => add.Name.Length is > 0 and <= MaxNameLength && add.Zone.Length <= MaxNameLength
         && add.PeerAddress.Length is > 0 and <= ConfigurationCodec.MaxTextLength && add.ClientAddress.Length <= ConfigurationCodec.MaxTextLength;
 
     private static bool IsValid(MemberUpdateRecord update)
@@ -137,5 +144,6 @@ internal static class AdminCodec
             PeerAddress: null or { Length: <= ConfigurationCodec.MaxTextLength },
             ClientAddress: null or { Length: <= ConfigurationCodec.MaxTextLength },
             Name: null or { Length: > 0 and <= MaxNameLength },
+            Zone: null or { Length: <= MaxNameLength },
         };
 }

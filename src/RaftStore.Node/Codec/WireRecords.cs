@@ -14,6 +14,9 @@ internal static class WireRecords
         Instance = member.Instance,
         AutoPromote = member.AutoPromote,
         Replaces = member.Replaces.Value,
+        Zone = member.Zone,
+        LeaderPriority = member.LeaderPriority,
+        IsReadReplica = member.IsReadReplica,
     };
 
     public static SnapshotRecord ToRecord(SnapshotMetadata metadata) => new()
@@ -82,13 +85,17 @@ internal static class WireRecords
     private static Member? FromRecord(MemberRecord record)
     {
         bool isValid = record.Id != 0 && record.Name.Length is > 0 and <= ConfigurationCodec.MaxTextLength
-            && record.PeerAddress.Length <= ConfigurationCodec.MaxTextLength && record.ClientAddress.Length <= ConfigurationCodec.MaxTextLength;
+            && record.PeerAddress.Length <= ConfigurationCodec.MaxTextLength && record.ClientAddress.Length <= ConfigurationCodec.MaxTextLength
+            && record.Zone.Length <= ConfigurationCodec.MaxTextLength;
         return isValid
             ? new Member(new NodeId(record.Id), record.Name, record.PeerAddress, record.ClientAddress)
             {
                 Instance = record.Instance,
                 AutoPromote = record.AutoPromote,
                 Replaces = new NodeId(record.Replaces),
+                Zone = record.Zone,
+                LeaderPriority = record.LeaderPriority,
+                IsReadReplica = record.IsReadReplica,
             }
             : null;
     }

@@ -121,6 +121,10 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
             case var _ when !context.IsLeader || context.Core.Term != task.Term:
                 End(task, outcome: null);
                 break;
+            case MembershipAction { Change.HasPlacement: true } when context.Rules < RulesVersion.V5:
+                // Older builds cannot decode a placement. The sender has applied version 5, so a new leader applies it soon.
+                RetryLater(task);
+                break;
             case MembershipAction change:
                 HandleStart(task, context.Core.ChangeMembership(change.Change));
                 break;

@@ -21,7 +21,8 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
         inputs.Add<AdminResponse>(rpc.Handle);
     }
 
-    private void Handle(AdminInput input)
+    /// <summary>Accepts a request. Its completion receives the outcome, at the latest at its deadline.</summary>
+    public void Handle(AdminInput input)
     {
         if (_requests.Count == MaxRequests)
         {

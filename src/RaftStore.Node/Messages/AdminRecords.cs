@@ -71,6 +71,18 @@ public sealed record LearnerAdditionRecord
     /// <inheritdoc cref="MemberRecord.Instance"/>
     [ProtoMember(6, DataFormat = DataFormat.FixedSize)]
     public ulong Instance { get; init; }
+
+    /// <inheritdoc cref="MemberRecord.Zone"/>
+    [ProtoMember(7), DefaultValue("")]
+    public string Zone { get; init; } = "";
+
+    /// <inheritdoc cref="MemberRecord.LeaderPriority"/>
+    [ProtoMember(8, DataFormat = DataFormat.ZigZag)]
+    public int LeaderPriority { get; init; }
+
+    /// <inheritdoc cref="MemberRecord.IsReadReplica"/>
+    [ProtoMember(9)]
+    public bool IsReadReplica { get; init; }
 }
 
 /// <summary>The member to remove.</summary>
@@ -109,6 +121,18 @@ public sealed record MemberUpdateRecord
     /// <inheritdoc cref="MemberRecord.Name"/>
     [ProtoMember(5)]
     public string? Name { get; init; }
+
+    /// <inheritdoc cref="MemberRecord.Zone"/>
+    [ProtoMember(6)]
+    public string? Zone { get; init; }
+
+    /// <inheritdoc cref="MemberRecord.LeaderPriority"/>
+    [ProtoMember(7, DataFormat = DataFormat.ZigZag)]
+    public int? LeaderPriority { get; init; }
+
+    /// <inheritdoc cref="MemberUpdate.MakesReadReplica"/>
+    [ProtoMember(8)]
+    public bool MakesReadReplica { get; init; }
 }
 
 /// <summary>The member to repair.</summary>

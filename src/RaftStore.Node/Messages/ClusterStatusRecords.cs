@@ -124,4 +124,16 @@ public sealed record MemberRecord
     /// <summary>The member that this learner replaces on promotion; 0 for none.</summary>
     [ProtoMember(7)]
     public uint Replaces { get; init; }
+
+    /// <inheritdoc cref="Raft.Membership.Member.Zone"/>
+    [ProtoMember(8), DefaultValue("")]
+    public string Zone { get; init; } = "";
+
+    /// <inheritdoc cref="Raft.Membership.Member.LeaderPriority"/>
+    [ProtoMember(9, DataFormat = DataFormat.ZigZag)]
+    public int LeaderPriority { get; init; }
+
+    /// <inheritdoc cref="Raft.Membership.Member.IsReadReplica"/>
+    [ProtoMember(10)]
+    public bool IsReadReplica { get; init; }
 }

@@ -47,6 +47,7 @@ internal sealed class LoopComponents
         AdminExecutor admin = new(context, _rpc, repair);
 
         // An iteration calls each method on the components in this order.
+        AdminRouter router = new(context, leaderless, _rpc, admin);
         InOrder =
         [
             new CoreInputHandler(context, _log, _held),
@@ -57,7 +58,8 @@ internal sealed class LoopComponents
             _rpc,
             new ClusterStatusHandler(context, _rpc),
             admin,
-            new AdminRouter(context, leaderless, _rpc, admin),
+            router,
+            new PlacementPublisher(context, router),
             _writes,
             new AutoCompactor(context, CreateProposer(), Applier),
             new LeaseExpirer(context, CreateProposer(), Applier),

@@ -8,18 +8,19 @@ namespace RaftStore.Raft.Membership;
 /// <remarks>
 /// Little-endian:
 /// <code>
-///  0  u8   format, 1
+///  0  u8   format: 2 if any member has a placement (a zone, a leader priority, or the role of read replica), otherwise 1
 ///  1  u8   zero
 ///  2  u16  number of members, at least 1
 ///  4  u32  the next id
 ///  8  the members in order of their ids, each:
 ///      0  u32  id
-///      4  u8   1 votes | 2 voted before the change that is under way | 4 auto-promote; 0 for any other learner
+///      4  u8   1 votes | 2 voted before the change that is under way | 4 auto-promote | 8 read replica (format 2); 0 for any other learner
 ///      5  u32  id of the member it replaces, or 0
 ///      9  u64  instance, or 0
 ///     17  three texts: name, peer address, client address, each u16 length in bytes | UTF-8
+///         in format 2: i32 leader priority, then the zone as a text
 /// </code>
-/// The reader checks every byte.
+/// The reader checks every byte. Builds before rules version 5 read only format 1.
 /// </remarks>
 public static class ConfigurationCodec
 {
@@ -29,12 +30,14 @@ public static class ConfigurationCodec
     /// <summary>Maximum length of a name or an address, in characters.</summary>
     public const int MaxTextLength = 1024;
 
-    private const byte Format = 1;
+    private const byte PlainFormat = 1;
+    private const byte PlacementFormat = 2;
     private const int HeaderBytes = 8;
     private const int MemberHeaderBytes = 17;
     private const byte Votes = 1;
     private const byte VotedBefore = 2;
     private const byte AutoPromote = 4;
+    private const byte ReadReplica = 8;
 
     private static readonly UTF8Encoding StrictUtf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
 
@@ -43,7 +46,8 @@ public static class ConfigurationCodec
     {
         ArrayBufferWriter<byte> target = new();
         Span<byte> header = target.GetSpan(HeaderBytes)[..HeaderBytes];
-        header[0] = Format;
+        byte format = FormatOf(configuration);
+        header[0] = format;
         header[1] = 0;
         BinaryPrimitives.WriteUInt16LittleEndian(header[2..], checked((ushort)configuration.Members.Length));
         BinaryPrimitives.WriteUInt32LittleEndian(header[4..], configuration.NextId.Value);
@@ -54,13 +58,20 @@ public static class ConfigurationCodec
             bool votes = configuration.KeepsVote(member.Id);
             bool votedBefore = configuration.OutgoingIds.AsSpan().BinarySearch(member.Id) >= 0;
             BinaryPrimitives.WriteUInt32LittleEndian(record, member.Id.Value);
-            record[4] = (byte)((votes ? Votes : 0) | (votedBefore ? VotedBefore : 0) | (member.AutoPromote ? AutoPromote : 0));
+            record[4] = (byte)((votes ? Votes : 0) | (votedBefore ? VotedBefore : 0) | (member.AutoPromote ? AutoPromote : 0)
+                | (member.IsReadReplica ? ReadReplica : 0));
             BinaryPrimitives.WriteUInt32LittleEndian(record[5..], member.Replaces.Value);
             BinaryPrimitives.WriteUInt64LittleEndian(record[9..], member.Instance);
             target.Advance(MemberHeaderBytes);
             WriteText(target, member.Name);
             WriteText(target, member.PeerAddress);
             WriteText(target, member.ClientAddress);
+            if (format == PlacementFormat)
+            {
+                BinaryPrimitives.WriteInt32LittleEndian(target.GetSpan(sizeof(int)), member.LeaderPriority);
+                target.Advance(sizeof(int));
+                WriteText(target, member.Zone);
+            }
         }
 
         return target.WrittenSpan.ToArray();
@@ -69,11 +80,12 @@ public static class ConfigurationCodec
     /// <summary>Decodes a configuration; null if the bytes are not valid.</summary>
     public static Configuration? TryDecode(ReadOnlySpan<byte> bytes)
     {
-        if (bytes.Length < HeaderBytes || bytes[0] != Format || bytes[1] != 0)
+        if (bytes.Length < HeaderBytes || bytes[0] is not (PlainFormat or PlacementFormat) || bytes[1] != 0)
         {
             return null;
         }
 
+        byte format = bytes[0];
         int count = BinaryPrimitives.ReadUInt16LittleEndian(bytes[2..]);
         NodeId nextId = new(BinaryPrimitives.ReadUInt32LittleEndian(bytes[4..]));
         bytes = bytes[HeaderBytes..];
@@ -88,7 +100,8 @@ public static class ConfigurationCodec
         NodeId last = NodeId.None;
         for (int i = 0; i < count; i++)
         {
-            if (!TryReadMember(ref bytes, out Member? member, out byte flags) || member.Id <= last)
+            if (!TryReadMember(ref bytes, out Member? member, out byte flags) || member.Id <= last
+                || (format == PlacementFormat && !TryReadPlacement(ref bytes, ref member)))
             {
                 return null;
             }
@@ -110,8 +123,11 @@ public static class ConfigurationCodec
             }
         }
 
-        return bytes.IsEmpty && nextId > last ? TryCreate(voters, outgoing, learners, nextId) : null;
+        Configuration? configuration = bytes.IsEmpty && nextId > last ? TryCreate(voters, outgoing, learners, nextId) : null;
+        return configuration is not null && FormatOf(configuration) == format ? configuration : null;
     }
+
+    private static byte FormatOf(Configuration configuration) => configuration.Members.Any(member => member.HasPlacement) ? PlacementFormat : PlainFormat;
 
     private static Configuration? TryCreate(List<Member> voters, List<Member> outgoing, List<Member> learners, NodeId nextId)
     {
@@ -139,14 +155,37 @@ public static class ConfigurationCodec
         NodeId replaces = new(BinaryPrimitives.ReadUInt32LittleEndian(bytes[5..]));
         ulong instance = BinaryPrimitives.ReadUInt64LittleEndian(bytes[9..]);
         bytes = bytes[MemberHeaderBytes..];
-        if ((flags & ~(Votes | VotedBefore | AutoPromote)) != 0
+        if ((flags & ~(Votes | VotedBefore | AutoPromote | ReadReplica)) != 0
             || !TryReadText(ref bytes, out string? name) || !TryReadText(ref bytes, out string? peer) || !TryReadText(ref bytes, out string? client)
                 || name.Length == 0)
         {
             return false;
         }
 
-        member = new Member(id, name, peer, client) { Instance = instance, AutoPromote = (flags & AutoPromote) != 0, Replaces = replaces };
+        member = new Member(id, name, peer, client)
+        {
+            Instance = instance,
+            AutoPromote = (flags & AutoPromote) != 0,
+            Replaces = replaces,
+            IsReadReplica = (flags & ReadReplica) != 0,
+        };
+        return true;
+    }
+
+    private static bool TryReadPlacement(ref ReadOnlySpan<byte> bytes, ref Member member)
+    {
+        if (!BinaryPrimitives.TryReadInt32LittleEndian(bytes, out int priority))
+        {
+            return false;
+        }
+
+        bytes = bytes[sizeof(int)..];
+        if (!TryReadText(ref bytes, out string? zone))
+        {
+            return false;
+        }
+
+        member = member with { Zone = zone, LeaderPriority = priority };
         return true;
     }
 

@@ -25,4 +25,7 @@ public sealed record Member(NodeId Id, string Name, string PeerAddress, string C
 
     /// <summary>True for a learner that is never promoted, never campaigns and never votes (<c>--read-replica</c>).</summary>
     public bool IsReadReplica { get; init; }
+
+    /// <summary>True if the member has a zone or a leader priority, or is a read replica.</summary>
+    public bool HasPlacement => Zone.Length > 0 || LeaderPriority != 0 || IsReadReplica;
 }

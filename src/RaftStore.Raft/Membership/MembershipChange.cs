@@ -1,7 +1,11 @@
 namespace RaftStore.Raft.Membership;
 
 /// <summary>A request to change the members. The subtypes are below.</summary>
-public abstract record MembershipChange;
+public abstract record MembershipChange
+{
+    /// <summary>True if the change can give a member a placement (<see cref="Member.HasPlacement"/>), which older builds cannot decode.</summary>
+    public virtual bool HasPlacement => false;
+}
 
 /// <summary>Adds a member without a vote. It gets an id that was never used.</summary>
 /// <param name="Name">The learner's name. It must be unique, but may equal the name of the voter in <paramref name="Replaces"/>.</param>
@@ -11,7 +15,20 @@ public abstract record MembershipChange;
 /// <param name="Replaces">The voter to remove when this learner is promoted, if any.</param>
 /// <param name="Instance">The data directory that claims the learner's id; 0 if the id is unclaimed.</param>
 public sealed record LearnerAddition(string Name, string PeerAddress, string ClientAddress, bool AutoPromote, NodeId Replaces, ulong Instance)
-    : MembershipChange;
+    : MembershipChange
+{
+    /// <inheritdoc cref="Member.Zone"/>
+    public string Zone { get; init; } = "";
+
+    /// <inheritdoc cref="Member.LeaderPriority"/>
+    public int LeaderPriority { get; init; }
+
+    /// <summary>True to add a read replica. <see cref="AutoPromote"/> is then ignored, and the request is refused if it replaces a voter.</summary>
+    public bool IsReadReplica { get; init; }
+
+    /// <inheritdoc/>
+    public override bool HasPlacement => Zone.Length > 0 || LeaderPriority != 0 || IsReadReplica;
+}
 
 /// <summary>Promotes a learner to a voter. The request is refused until the learner has caught up.</summary>
 public sealed record LearnerPromotion(NodeId Id) : MembershipChange;
@@ -20,12 +37,24 @@ public sealed record LearnerPromotion(NodeId Id) : MembershipChange;
 /// <param name="Force">Removes the member even if too few of the remaining voters are responding to form a quorum.</param>
 public sealed record MemberRemoval(NodeId Id, bool Force) : MembershipChange;
 
-/// <summary>Changes a member's name or addresses; a null argument leaves that field unchanged.</summary>
+/// <summary>Changes a member's name, addresses or placement; a null argument leaves that field unchanged.</summary>
 /// <param name="Instance">The data directory to bind the member's id to. The update is refused if the id is already bound to another directory.</param>
 public sealed record MemberUpdate(NodeId Id, string? PeerAddress, string? ClientAddress, ulong? Instance) : MembershipChange
 {
     /// <summary>The new name. A member that was added only by its address gets a name when it starts.</summary>
     public string? Name { get; init; }
+
+    /// <summary>The new zone; empty for none.</summary>
+    public string? Zone { get; init; }
+
+    /// <summary>The new leader priority.</summary>
+    public int? LeaderPriority { get; init; }
+
+    /// <summary>True to make a learner a read replica; false changes nothing. Refused for a voter, and for a learner that replaces one.</summary>
+    public bool MakesReadReplica { get; init; }
+
+    /// <inheritdoc/>
+    public override bool HasPlacement => Zone is { Length: > 0 } || LeaderPriority is not (null or 0) || MakesReadReplica;
 }
 
 /// <summary>Whether a membership change has started, or why not.</summary>

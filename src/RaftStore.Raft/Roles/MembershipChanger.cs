@@ -82,6 +82,11 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
             return (MembershipStatus.NoSuchMember, null, add.Replaces);
         }
 
+        if (add.IsReadReplica && !add.Replaces.IsNone)
+        {
+            return (MembershipStatus.NotALearner, null, add.Replaces);
+        }
+
         foreach (Member member in Current.Members)
         {
             if (member.Id != add.Replaces && IsTaken(member, add.Name, add.PeerAddress))
@@ -98,8 +103,11 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
         var learner = new Member(Current.NextId, add.Name, add.PeerAddress, add.ClientAddress)
         {
             Instance = add.Instance,
-            AutoPromote = add.AutoPromote,
+            AutoPromote = add.AutoPromote && !add.IsReadReplica,
             Replaces = add.Replaces,
+            Zone = add.Zone,
+            LeaderPriority = add.LeaderPriority,
+            IsReadReplica = add.IsReadReplica,
         };
         return (MembershipStatus.Appended, Current.WithLearner(learner), learner.Id);
     }
@@ -166,6 +174,11 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
             return (MembershipStatus.ClaimedByAnother, null, update.Id);
         }
 
+        if (update.MakesReadReplica && (Current.IsVoter(member.Id) || !member.Replaces.IsNone))
+        {
+            return (MembershipStatus.NotALearner, null, member.Replaces.IsNone ? member.Id : member.Replaces);
+        }
+
         foreach (Member other in Current.Members)
         {
             if (other.Id != update.Id && other.Id != member.Replaces && other.Replaces != update.Id
@@ -181,6 +194,10 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
             PeerAddress = update.PeerAddress ?? member.PeerAddress,
             ClientAddress = update.ClientAddress ?? member.ClientAddress,
             Instance = update.Instance ?? member.Instance,
+            Zone = update.Zone ?? member.Zone,
+            LeaderPriority = update.LeaderPriority ?? member.LeaderPriority,
+            IsReadReplica = member.IsReadReplica || update.MakesReadReplica,
+            AutoPromote = member.AutoPromote && !update.MakesReadReplica,
         };
         return updated == member ? (MembershipStatus.Unchanged, null, update.Id) : (MembershipStatus.Appended, Current.With(updated), update.Id);
     }

@@ -1,4 +1,5 @@
 using System.Globalization;
+using RaftStore.Kv;
 using RaftStore.Node;
 using RaftStore.Node.Runtime;
 using RaftStore.Raft;
@@ -13,7 +14,26 @@ namespace RaftStore.Services.Members;
 /// <param name="Client">Its client URL; null or empty if unknown.</param>
 /// <param name="AutoPromote">True to promote the learner to a voter once it has caught up.</param>
 /// <param name="Instance">The id of the joining node's data directory; 0 if an operator adds the member.</param>
-internal sealed record NewMember(string Name, string Peer, string? Client, bool AutoPromote, ulong Instance);
+internal sealed record NewMember(string Name, string Peer, string? Client, bool AutoPromote, ulong Instance)
+{
+    /// <inheritdoc cref="Member.Zone"/>
+    public string Zone { get; init; } = "";
+
+    /// <inheritdoc cref="Member.LeaderPriority"/>
+    public int LeaderPriority { get; init; }
+
+    /// <inheritdoc cref="Member.IsReadReplica"/>
+    public bool IsReadReplica { get; init; }
+
+    /// <summary>The change that adds this member.</summary>
+    /// <param name="replaces">The voter to replace, or none.</param>
+    public LearnerAddition ToAddition(NodeId replaces) =>
+        new(Name, Peer, Client ?? "", AutoPromote, replaces, Instance) { Zone = Zone, LeaderPriority = LeaderPriority, IsReadReplica = IsReadReplica };
+
+    /// <summary>The change that describes this member under an id that it already has.</summary>
+    public MemberUpdate ToUpdate(NodeId id) =>
+        new(id, Peer, Client, Instance == 0 ? null : Instance) { Name = Name, Zone = Zone, LeaderPriority = LeaderPriority, MakesReadReplica = IsReadReplica };
+}
 
 /// <summary>The result of a membership change.</summary>
 /// <param name="Outcome">The leader's response.</param>
@@ -58,13 +78,11 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
         Configuration members = Members;
         if (added.Instance != 0 && members.Members.FirstOrDefault(member => IsNameless(member) && member.PeerAddress == added.Peer) is { } nameless)
         {
-            return ChangeAsync(call, new MemberUpdate(nameless.Id, PeerAddress: null, added.Client, added.Instance) { Name = added.Name });
+            return ChangeAsync(call, added.ToUpdate(nameless.Id));
         }
 
         Member? present = members.Members.LastOrDefault(member => string.Equals(member.Name, added.Name, StringComparison.Ordinal));
-        MembershipChange change = Repeats(added, present, members, replaces)
-            ? new MemberUpdate(present!.Id, added.Peer, added.Client, added.Instance == 0 ? null : added.Instance)
-            : new LearnerAddition(added.Name, added.Peer, added.Client ?? "", added.AutoPromote, replaces, added.Instance);
+        MembershipChange change = Repeats(added, present, members, replaces) ? added.ToUpdate(present!.Id) : added.ToAddition(replaces);
         return ChangeAsync(call, change,
             force ? null : () => replaces.IsNone ? _reachability.CheckNewAsync(added) : _reachability.CheckReplacementAsync(added, replaces));
     }
@@ -77,16 +95,15 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
         Func<ValueTask<Problem?>> check = () => _reachability.CheckNewAsync(added);
         if (Members.Learners.FirstOrDefault(learner => learner.Instance != 0 && IsLost(learner)) is { } lost)
         {
-            // Copy AutoPromote and Replaces from the lost learner, so that a permanent learner stays a learner and a pending replacement continues.
+            // Copy the lost learner's role, so that a permanent learner or a read replica stays one, and a pending replacement continues.
+            NewMember successor = added with { AutoPromote = lost.AutoPromote, IsReadReplica = added.IsReadReplica || lost.IsReadReplica };
             MemberOutcome removed = await ChangeAsync(call, new MemberRemoval(lost.Id, Force: false), check);
-            return removed.Problem is not null ? removed
-                : await ChangeAsync(
-                    call, new LearnerAddition(added.Name, added.Peer, added.Client ?? "", lost.AutoPromote, lost.Replaces, added.Instance), check);
+            return removed.Problem is not null ? removed : await ChangeAsync(call, successor.ToAddition(lost.Replaces), check);
         }
 
         Configuration members = Members;
         return members.Members.LastOrDefault(member => member.Name == added.Name) is { } voter && !members.IsLearner(voter.Id) && IsLost(voter)
-            ? await ChangeAsync(call, new LearnerAddition(added.Name, added.Peer, added.Client ?? "", added.AutoPromote, voter.Id, added.Instance), check)
+            ? await ChangeAsync(call, added.ToAddition(voter.Id), check)
             : await AddAsync(call, added, NodeId.None, force: false);
 
         bool IsLost(Member member) => member.Name == added.Name && member.PeerAddress == added.Peer && member.Instance != added.Instance;
@@ -147,6 +164,16 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
             : present.Instance == 0 && !replaces.IsNone && present.Replaces == replaces && members.IsLearner(present.Id);
     }
 
+    /// <summary>Before rules version 5, drops the zone and the priority from a change: the member publishes them after the upgrade. Returns null for a read
+    /// replica, because the leader may be an older build that would add an ordinary learner.</summary>
+    private MembershipChange? ForActiveRules(MembershipChange change) => change switch
+    {
+        _ when !change.HasPlacement || Replica.View?.Rules >= RulesVersion.V5 => change,
+        LearnerAddition { IsReadReplica: false } add => add with { Zone = "", LeaderPriority = 0 },
+        MemberUpdate { MakesReadReplica: false } update => update with { Zone = null, LeaderPriority = null },
+        _ => null,
+    };
+
     private long DeadlineOf(in ServiceCall call) => Math.Min(call.DeadlineMs, host.Clock.NowMs + settings.RequestTimeoutMs);
 
     /// <summary>Changes the members.</summary>
@@ -158,7 +185,13 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
             return new MemberOutcome(default, Members, refused);
         }
 
-        AdminOutcome outcome = await Replica.ChangeMembershipAsync(change, DeadlineOf(call));
+        if (ForActiveRules(change) is not { } supported)
+        {
+            return new MemberOutcome(default, Members, new Problem(ProblemType.NotProposed,
+                "A read replica needs rules version 5. Upgrade and start all members, run kvctl upgrade finalize, and try again."));
+        }
+
+        AdminOutcome outcome = await Replica.ChangeMembershipAsync(supported, DeadlineOf(call));
         if (MemberProblems.Of(outcome, Members) is { } failed)
         {
             return new MemberOutcome(outcome, Members, failed);

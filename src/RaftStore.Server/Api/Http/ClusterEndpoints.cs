@@ -113,7 +113,10 @@ internal sealed class ClusterEndpoints(
         CaughtUp: member.IsVoter ? null : member.IsCaughtUp,
         AutoPromote: member.IsVoter ? null : member.Member.AutoPromote,
         Replaces: member.Member.Replaces.IsNone ? null : member.Member.Replaces.ToString(),
-        Version: host.VersionOf(member.Member.Id));
+        Version: host.VersionOf(member.Member.Id),
+        Zone: member.Member.Zone.Length == 0 ? null : member.Member.Zone,
+        LeaderPriority: member.Member.LeaderPriority == 0 ? null : member.Member.LeaderPriority,
+        ReadReplica: member.Member.IsReadReplica ? true : null);
 
     /// <summary>A member is healthy if it responded to the leader within an election timeout.</summary>
     private bool IsHealthy(ClusterView view, ClusterMemberView member) =>

@@ -16,10 +16,25 @@ internal static class MembersJson
         bool hasValidInstance = body.Instance is null
             || (body.Instance.Length == 16 && ulong.TryParse(body.Instance, NumberStyles.AllowHexSpecifier, CultureInfo.InvariantCulture, out instance));
         Problem? problem = ValidateAddresses(body.Peer, body.Client, out string? peer);
-        member = new NewMember(body.Name, peer!, body.Client, body.Promote ?? true, instance);
+        member = new NewMember(body.Name, peer!, body.Client, body.Promote ?? true, instance)
+        {
+            Zone = body.Zone ?? "",
+            LeaderPriority = body.LeaderPriority ?? 0,
+            IsReadReplica = body.ReadReplica == true,
+        };
         if (!NodeName.IsValid(body.Name))
         {
             return JsonBody.Invalid("'name' must be 1 to 63 letters, digits, '.', '_' or '-', starting with a letter or a digit.");
+        }
+
+        if (member.Zone.Length > 0 && !NodeName.IsValid(member.Zone))
+        {
+            return JsonBody.Invalid($"'zone' is not a zone's name: {NodeName.Rule}.");
+        }
+
+        if (member.LeaderPriority is < -ServerSettings.MaxLeaderPriority or > ServerSettings.MaxLeaderPriority)
+        {
+            return JsonBody.Invalid($"'leaderPriority' must be from -{ServerSettings.MaxLeaderPriority} to {ServerSettings.MaxLeaderPriority}.");
         }
 
         if (body.Rejoin == true && instance == 0)
@@ -56,6 +71,7 @@ internal static class MembersJson
         configuration.Find(changed)?.Name,
         cluster.ToString(),
         [.. configuration.Members.Select(member => new MemberInfo(
-            member.Id.ToString(), member.Name, configuration.IsVoter(member.Id) ? "voter" : "learner", member.PeerAddress, member.ClientAddress))],
+            member.Id.ToString(), member.Name, configuration.IsVoter(member.Id) ? "voter" : "learner", member.PeerAddress, member.ClientAddress,
+            member.Zone.Length == 0 ? null : member.Zone, member.IsReadReplica ? true : null))],
         ConfigurationCodec.Encode(configuration));
 }

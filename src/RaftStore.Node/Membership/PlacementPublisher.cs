@@ -1,0 +1,38 @@
+using RaftStore.Node.Loop;
+using RaftStore.Node.Messages;
+
+namespace RaftStore.Node.Membership;
+
+/// <summary>Keeps this node's zone and leader priority in the configuration equal to its options. Sends nothing while they are equal, or before rules version
+/// 5. Event loop only.</summary>
+/// <remarks>The comparison never ends. A restarted node may first see an old configuration, and a request from before its restart may still commit.</remarks>
+internal sealed class PlacementPublisher(LoopContext context, AdminRouter router) : LoopComponent
+{
+    private Task? _attempt;
+    private long _nextAttemptMs = long.MinValue;
+
+    public override void Tick()
+    {
+        NodeOptions own = context.Options;
+        if (context.Rules < RulesVersion.V5 || context.Core.Configuration.Find(context.Self) is not { } listed
+            || (listed.Zone == own.Zone && listed.LeaderPriority == own.LeaderPriority))
+        {
+            return;
+        }
+
+        if (context.Core.Leader.IsNone || context.NowMs < _nextAttemptMs || _attempt is { IsCompleted: false })
+        {
+            return;
+        }
+
+        _nextAttemptMs = context.NowMs + own.Raft.MinElectionTimeoutMs;
+        MemberUpdate update = new(context.Self, PeerAddress: null, ClientAddress: null, Instance: null)
+        {
+            Zone = own.Zone,
+            LeaderPriority = own.LeaderPriority,
+        };
+        TaskCompletionSource<AdminOutcome> completion = new();
+        _attempt = completion.Task;
+        router.Handle(new AdminInput(new MembershipAction(update), completion, context.NowMs + own.Raft.MaxElectionTimeoutMs));
+    }
+}
