@@ -77,6 +77,15 @@ public sealed record NodeStatus
     /// <summary>Why this node last stopped leading; meaningless while it leads.</summary>
     public StepDownReason StepDownReason { get; init; }
 
+    /// <summary>The last leadership transfer that this node started; null if there was none.</summary>
+    public TransferAttempt? LastTransfer { get; init; }
+
+    /// <summary>How many leadership transfers this node has started, by reason.</summary>
+    public ImmutableDictionary<StepDownReason, long> Transfers { get; init; } = ImmutableDictionary<StepDownReason, long>.Empty;
+
+    /// <inheritdoc cref="RaftNode.QuorumRoundTripMs"/>
+    public long QuorumRoundTripMs { get; init; } = -1;
+
     /// <summary>False while the disk is full: the log cannot grow, or a snapshot would not fit.</summary>
     public required bool HasLogSpace { get; init; }
 

@@ -23,4 +23,10 @@ public enum StepDownReason
 
     /// <summary>The leader's state machine is known to be corrupt.</summary>
     StateCorrupt,
+
+    /// <summary>Another voter reaches a quorum much faster than the leader.</summary>
+    SlowLinks,
+
+    /// <summary>A voter with a higher priority has been healthy for a while.</summary>
+    Priority,
 }

@@ -238,6 +238,7 @@ internal sealed class NodeHost : IAsyncDisposable
 
     private async Task TransferOnceAsync()
     {
+        Running?.Replica?.Drain();
         if (Running is not { Replica: { } replica } || replica.Status is not { Role: RaftRole.Leader } status || status.Configuration.IsSoleVoter(status.Id))
         {
             return;

@@ -41,6 +41,11 @@ internal static partial class NodeLog
     [LoggerMessage(2321, LogLevel.Information, "This node no longer leads: {Why} (term {Term}, applied index {AppliedIndex})")]
     public static partial void SteppedDown(ILogger log, string why, long term, long appliedIndex);
 
+    [LoggerMessage(2350, LogLevel.Warning,
+        "This leader needs {RoundTripMs} ms to reach a quorum, and {Target} needs at most {TargetRoundTripMs} ms. Transferring leadership (term {Term}, "
+        + "applied index {AppliedIndex}). Check this node's network, or set --leader-priority if it should lead despite its distance")]
+    public static partial void SlowLinks(ILogger log, long roundTripMs, string target, long targetRoundTripMs, long term, long appliedIndex);
+
     [LoggerMessage(2301, LogLevel.Information, "{Leader} leads in term {Term} (applied index {AppliedIndex})")]
     public static partial void LeaderChanged(ILogger log, string leader, long term, long appliedIndex);
 

@@ -82,6 +82,12 @@ internal sealed class StatusLogger : IDisposable
 
     private void NoteChanges(NodeStatus before, NodeStatus now)
     {
+        if (now.LastTransfer is { Reason: StepDownReason.SlowLinks } slow && !ReferenceEquals(slow, before.LastTransfer))
+        {
+            string target = now.Configuration.Find(slow.Target)?.Name ?? slow.Target.ToString();
+            NodeLog.SlowLinks(_log, slow.RoundTripMs, target, slow.TargetRoundTripMs, now.Term, now.AppliedIndex);
+        }
+
         if (before.Role == RaftRole.Leader && now.Role != RaftRole.Leader)
         {
             NodeLog.SteppedDown(_log, TextOf(now.StepDownReason), now.Term, now.AppliedIndex);
@@ -135,6 +141,8 @@ internal sealed class StatusLogger : IDisposable
         StepDownReason.Transfer => "it was asked to transfer leadership",
         StepDownReason.NotVoter => "it no longer has a vote",
         StepDownReason.StateCorrupt => "its state is wrong",
+        StepDownReason.SlowLinks => "its links to the other voters are slow, and another voter reaches a quorum much faster",
+        StepDownReason.Priority => "a member with a higher --leader-priority is healthy",
         _ => throw new ArgumentOutOfRangeException(nameof(reason), reason, "Not a reason."),
     };
 

@@ -90,6 +90,9 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
             FrameKind.InstallSnapshot => SnapshotChunkCodec.Decode(envelope, ref reader),
             FrameKind.InstallSnapshotResponse => new InstallSnapshotResponse(from, to, term, reader.Entry(), reader.Number()) { IsChecking = reader.Bool() },
             FrameKind.TimeoutNow => new TimeoutNow(from, to, term),
+            FrameKind.RoundTripProbe => new RoundTripProbe(from, to, term, reader.Number()),
+            FrameKind.RoundTripResponse => new RoundTripResponse(
+                from, to, term, reader.Number(), new VoterReport(reader.Bool(), reader.Number(-1), reader.Number(-1), reader.Number(), reader.Number())),
             FrameKind.ForwardRequest => ForwardCodec.DecodeRequest(envelope, ref reader),
             FrameKind.ForwardResponse or FrameKind.ForwardQueryResponse => ForwardCodec.DecodeResponse(envelope, ref reader),
             FrameKind.ForwardQuery => ForwardCodec.DecodeQuery(envelope, ref reader),

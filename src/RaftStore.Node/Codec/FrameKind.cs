@@ -16,6 +16,8 @@ internal enum FrameKind : byte
     InstallSnapshot = 11,
     InstallSnapshotResponse = 12,
     TimeoutNow = 13,
+    RoundTripProbe = 20,
+    RoundTripResponse = 21,
     ForwardRequest = 32,
     ForwardResponse = 33,
     ForwardQuery = 34,
@@ -37,6 +39,7 @@ internal static class FrameKinds
         FrameKind.AppendEntries or FrameKind.ForwardRequest or FrameKind.ForwardResponse or FrameKind.ForwardQuery => PeerChannel.Bulk,
         FrameKind.InstallSnapshot => PeerChannel.Snapshot,
         >= FrameKind.PreVoteRequest and <= FrameKind.TimeoutNow => PeerChannel.Control,
+        FrameKind.RoundTripProbe or FrameKind.RoundTripResponse => PeerChannel.Control,
         FrameKind.ClusterStatusRequest or FrameKind.ClusterStatusResponse or FrameKind.AdminRequest or FrameKind.AdminResponse or FrameKind.StateHash
             or FrameKind.StateRequest or FrameKind.ForwardQueryResponse => PeerChannel.Control,
         _ => null,

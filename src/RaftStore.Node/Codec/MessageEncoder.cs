@@ -24,6 +24,8 @@ internal static class MessageEncoder
             VoteResponse response => EncodeVote(FrameKind.VoteResponse, envelope, response.VoteGranted),
             InstallSnapshotResponse response => Encode(envelope, response),
             TimeoutNow => new FrameWriter(FrameKind.TimeoutNow, envelope, 0).Finish(),
+            RoundTripProbe probe => Encode(envelope, probe),
+            RoundTripResponse response => Encode(envelope, response),
             ClusterStatusRequest request => EncodeRecord(FrameKind.ClusterStatusRequest, envelope, new ClusterStatusRequestRecord { RequestId = request.Id }),
             ClusterStatusResponse response => EncodeRecord(FrameKind.ClusterStatusResponse, envelope, ToRecord(response)),
             AdminRequest request => EncodeRecord(FrameKind.AdminRequest, envelope, AdminCodec.ToRecord(request)),
@@ -98,6 +100,25 @@ internal static class MessageEncoder
         writer.Entry(response.LastIncluded);
         writer.Int64(response.NextOffsetBytes);
         writer.Bool(response.IsChecking);
+        return writer.Finish();
+    }
+
+    private static PeerFrame Encode(Envelope envelope, RoundTripProbe probe)
+    {
+        FrameWriter writer = new(FrameKind.RoundTripProbe, envelope, 8);
+        writer.Int64(probe.StampMs);
+        return writer.Finish();
+    }
+
+    private static PeerFrame Encode(Envelope envelope, RoundTripResponse response)
+    {
+        FrameWriter writer = new(FrameKind.RoundTripResponse, envelope, 41);
+        writer.Int64(response.StampMs);
+        writer.Bool(response.Report.IsHealthy);
+        writer.Int64(response.Report.RoundTripMs);
+        writer.Int64(response.Report.BaselineMs);
+        writer.Int64(response.Report.ReachedVoters);
+        writer.Int64(response.Report.ReturnDelayMs);
         return writer.Finish();
     }
 

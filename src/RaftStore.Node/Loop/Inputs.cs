@@ -25,3 +25,6 @@ internal sealed record RulesVersionsInput(TaskCompletionSource<IReadOnlyDictiona
 
 /// <summary>A local request for a membership change, a leadership transfer or a repair.</summary>
 internal sealed record AdminInput(AdminAction Action, TaskCompletionSource<AdminOutcome> Completion, long DeadlineMs);
+
+/// <summary>The process is about to stop.</summary>
+internal sealed record DrainNotice;

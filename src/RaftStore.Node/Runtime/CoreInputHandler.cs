@@ -19,6 +19,7 @@ internal sealed class CoreInputHandler(LoopContext context, LogState log, HeldMe
         inputs.Add<PeerConnectionChange>(Handle);
         inputs.Add<LogFetchResponse>(_core.LogFetched);
         inputs.Add<InstallSnapshotResponse>(_core.Step);
+        inputs.Add<DrainNotice>(_ => _core.Drain());
         inputs.Add<MemoryReport>(report => context.IsLowOnMemory = report.IsLow);
     }
 
@@ -26,6 +27,7 @@ internal sealed class CoreInputHandler(LoopContext context, LogState log, HeldMe
     {
         log.RefreshSpace();
         _core.Capacity = new Capacity(log.HasSpace, !context.IsLowOnMemory);
+        _core.MeasuresRoundTrips = context.Rules >= RulesVersion.V5;
         _core.Tick(context.NowMs);
     }
 

@@ -213,6 +213,9 @@ public sealed class Replica
     /// <summary>Reports that the log writer has finished a request.</summary>
     public void LogCompleted(LogCompletion completion) => _inputs.AddEvent(new LogCompletionInput(completion));
 
+    /// <summary>Reports that the process is about to stop, so that the leader does not pick this node as its successor. Requests are still served.</summary>
+    public void Drain() => _inputs.AddEvent(new DrainNotice());
+
     /// <summary>Refuses new requests from now on. Pending requests still complete.</summary>
     public void BeginShutdown() => _inputs.Close();
 

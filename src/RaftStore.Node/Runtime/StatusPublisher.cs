@@ -15,6 +15,8 @@ internal sealed class StatusPublisher
     private volatile NodeStatus _status;
     private NodeId _leader;
     private RaftRole _role;
+    private TransferAttempt? _lastTransfer;
+    private ImmutableDictionary<StepDownReason, long> _transfers = ImmutableDictionary<StepDownReason, long>.Empty;
 
     public StatusPublisher(LoopContext context, LogState log, StateRepair repair, SnapshotScheduler snapshots)
     {
@@ -38,6 +40,7 @@ internal sealed class StatusPublisher
             && old.SnapshotIndex == _snapshots.LatestIndex && old.HasLogSpace == _log.HasSpace && old.DiskShortage == _log.Shortage
             && old.FreshAsOfMs == FreshAsOfMs()
             && old.IsDiskStuck == core.IsDiskStuck
+            && old.QuorumRoundTripMs == core.QuorumRoundTripMs && ReferenceEquals(old.LastTransfer, core.LastTransfer)
             && old.SyncLatency == _log.SyncLatencyWindow.Summarize(_context.NowMs) && ReferenceEquals(old.Configuration, core.Configuration)
             && ReferenceEquals(old.AppliedConfiguration, core.AppliedConfiguration)
             && ReferenceEquals(old.Divergence, _context.Divergence)
@@ -79,6 +82,9 @@ internal sealed class StatusPublisher
             UnappliedBytes = core.UnappliedBytes,
             LogMemoryBytes = core.LogMemoryBytes,
             StepDownReason = core.StepDownReason,
+            LastTransfer = core.LastTransfer,
+            Transfers = _transfers,
+            QuorumRoundTripMs = core.QuorumRoundTripMs,
             HasLogSpace = _log.HasSpace,
             DiskShortage = _log.Shortage,
             HasMemory = !_context.IsLowOnMemory,
@@ -104,6 +110,12 @@ internal sealed class StatusPublisher
             _leader = core.Leader;
             _context.Counters.LeaderChanges++;
             _context.Counters.LeadersSeen += _leader.IsNone ? 0 : 1;
+        }
+
+        if (core.LastTransfer is { } transfer && !ReferenceEquals(transfer, _lastTransfer))
+        {
+            _lastTransfer = transfer;
+            _transfers = _transfers.SetItem(transfer.Reason, _transfers.GetValueOrDefault(transfer.Reason) + 1);
         }
 
         if (core.Role != _role)

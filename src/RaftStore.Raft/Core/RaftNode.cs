@@ -38,6 +38,7 @@ public sealed partial class RaftNode
         if (nowMs >= _state.NowMs)
         {
             _state.NowMs = nowMs;
+            _state.RoundTrips.Tick();
             Become(_role.Tick());
         }
     }
@@ -57,6 +58,12 @@ public sealed partial class RaftNode
 
         switch (message)
         {
+            case RoundTripProbe probe:
+                _state.RoundTrips.Step(probe);
+                return;
+            case RoundTripResponse response:
+                _state.RoundTrips.Step(response);
+                return;
             case PreVoteRequest request:
                 VoteRules.Respond(request, _state, mayGrant: !_role.IsInContactWithLeader && _termGuard.IsPlausible(request, _role));
                 return;
@@ -123,8 +130,8 @@ public sealed partial class RaftNode
     public MembershipResult ChangeMembership(MembershipChange change) => _role.ChangeMembership(change);
 
     /// <summary>Transfers leadership to another voter (thesis §3.10). Proposals are refused during the transfer. If no other node becomes leader within the
-    /// minimum election timeout, the transfer is aborted and this node accepts proposals again.</summary>
-    /// <param name="target">The voter that should lead; <see cref="NodeId.None"/> lets the leader choose the voter with the longest log.</param>
+    /// minimum election timeout plus two round trips, the transfer is aborted and this node accepts proposals again.</summary>
+    /// <param name="target">The voter that should lead; <see cref="NodeId.None"/> lets the leader choose the best voter.</param>
     public TransferStatus TransferLeadership(NodeId target) => _role.TransferLeadership(target);
 
     /// <summary>Asks for the index that a linearizable read must wait for; a follower forwards the request to the leader. A later <see cref="Ready"/> reports
@@ -171,6 +178,13 @@ public sealed partial class RaftNode
     /// <summary>Whether this node has log space and memory left. A leader without capacity transfers leadership to a voter with capacity. A follower without
     /// capacity lets other nodes campaign first.</summary>
     public Capacity Capacity { get => _state.Capacity; set => _state.Capacity = value; }
+
+    /// <summary>Whether this node probes the other voters. Set it once every member knows <see cref="RoundTripProbe"/>. Until then, neither latency nor
+    /// priority moves leadership.</summary>
+    public bool MeasuresRoundTrips { get => _state.RoundTrips.IsEnabled; set => _state.RoundTrips.IsEnabled = value; }
+
+    /// <summary>Call this when the process is about to stop. The leader then prefers any healthy voter to this node as its successor.</summary>
+    public void Drain() => _state.IsDraining = true;
 
     /// <summary>Why this node last stopped leading. The value has no meaning while it leads.</summary>
     public StepDownReason StepDownReason => _state.StepDownReason;

@@ -41,6 +41,12 @@ public sealed partial class RaftNode
     /// <summary>The target of this leader's leadership transfer; <see cref="NodeId.None"/> if there is none.</summary>
     public NodeId TransferTarget => _role is Leader leader ? leader.TransferTarget : NodeId.None;
 
+    /// <summary>The last leadership transfer that this node started; null if there was none.</summary>
+    public TransferAttempt? LastTransfer => _state.LastTransfer;
+
+    /// <summary>This voter's shortest round trip to a quorum in the last seconds, in milliseconds, rounded down to a tick; -1 if unknown.</summary>
+    public long QuorumRoundTripMs => _state.RoundTrips.AtLeastMs;
+
     /// <summary>The last entry known to be committed.</summary>
     public long CommitIndex => _state.CommitIndex;
 

@@ -21,6 +21,8 @@ internal static class MessageChecks
             && IsNumber(heartbeat.QuorumAgeMs) && IsNumber(heartbeat.CommitAtEcho),
         HeartbeatResponse response => IsNumber(response.ReadRound) && IsNumberOrNone(response.StampMs) && IsNumber(response.AppliedIndex),
         ReadIndexResponse response => IsNumberOrNone(response.Index),
+        RoundTripProbe probe => IsNumber(probe.StampMs),
+        RoundTripResponse response => IsNumber(response.StampMs) && IsValid(response.Report),
         InstallSnapshot chunk => IsValid(chunk),
         InstallSnapshotResponse response => IsEntry(response.LastIncluded) && IsNumber(response.NextOffsetBytes),
         _ => false,
@@ -56,6 +58,9 @@ internal static class MessageChecks
 
         return previous.Term <= append.Term && IsNumber(previous.Index);
     }
+
+    private static bool IsValid(VoterReport report) => (report.IsHealthy ? IsNumber(report.RoundTripMs) : IsNumberOrNone(report.RoundTripMs))
+        && IsNumberOrNone(report.BaselineMs) && IsNumber(report.ReachedVoters) && IsNumber(report.ReturnDelayMs);
 
     private static bool IsValid(InstallSnapshot chunk)
     {

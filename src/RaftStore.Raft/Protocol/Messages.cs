@@ -77,6 +77,23 @@ public sealed record HeartbeatResponse(NodeId From, NodeId To, long Term, long R
 /// <summary>Asks a follower to campaign at once (thesis §3.10). The leader normally sends it once the follower has the whole log.</summary>
 public sealed record TimeoutNow(NodeId From, NodeId To, long Term) : Message(From, To, Term);
 
+/// <summary>Measures the round trip between two voters, in any role.</summary>
+/// <param name="Term">Ignored: a probe never changes the receiver's term.</param>
+/// <param name="StampMs">The sender's monotonic time; the receiver only echoes this value.</param>
+public sealed record RoundTripProbe(NodeId From, NodeId To, long Term, long StampMs) : Message(From, To, Term);
+
+/// <summary>The response to <see cref="RoundTripProbe"/>, with the probe's term and timestamp.</summary>
+public sealed record RoundTripResponse(NodeId From, NodeId To, long Term, long StampMs, VoterReport Report) : Message(From, To, Term);
+
+/// <summary>What a voter reports about its fitness to lead. Times are in milliseconds.</summary>
+/// <param name="IsHealthy">False if the voter is stopping, or if it lately had a slow disk or no quorum. If true, <paramref name="RoundTripMs"/> is
+/// known.</param>
+/// <param name="RoundTripMs">An upper bound on the voter's round trip to its nearest quorum; -1 if unknown.</param>
+/// <param name="BaselineMs">The voter's lowest round trip so far; -1 if unknown.</param>
+/// <param name="ReachedVoters">How many other voters respond to the voter.</param>
+/// <param name="ReturnDelayMs">How long the voter must be healthy before its priority counts.</param>
+public readonly record struct VoterReport(bool IsHealthy, long RoundTripMs, long BaselineMs, long ReachedVoters, long ReturnDelayMs);
+
 /// <summary>A follower asks the leader for a read index (thesis §6.4). One request serves any number of waiting reads.</summary>
 public sealed record ReadIndexRequest(NodeId From, NodeId To, long Term, ReadId Id) : Message(From, To, Term);
 

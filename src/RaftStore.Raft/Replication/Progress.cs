@@ -70,6 +70,9 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// <summary>False if the follower last reported that it may not lead.</summary>
     public bool MayLead { get; set; } = true;
 
+    /// <summary>How long the follower has been fit to lead without interruption in this term, in milliseconds.</summary>
+    public long HealthyMs { get; set; }
+
     /// <summary>In the Snapshot state: the index that the follower must reach before the leader can send it entries again.</summary>
     public long LeastIndex { get; private set; }
 

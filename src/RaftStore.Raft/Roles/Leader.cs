@@ -92,6 +92,7 @@ internal sealed class Leader : Role
             State.Staleness.Prove(asOfMs);
         }
 
+        State.Backoff.SteppedDown(State.StepDownReason);
         State.Output.Pending.SnapshotsWanted.Clear();
         _rounds.FailAll();
     }
@@ -116,7 +117,7 @@ internal sealed class Leader : Role
         _membership.Tick();
         _replicator.DropRemoved();
         HasCapacityOnMajority = _replicator.HasCapacityOnMajority();
-        _transfer.TransferIfShortOfCapacity();
+        _transfer.Tick();
 
         if (State.NowMs >= _nextHeartbeatMs)
         {

@@ -5,14 +5,10 @@ using RaftStore.Raft.State;
 namespace RaftStore.Raft.Roles;
 
 /// <summary>Transfers leadership (thesis §3.10): the leader stops accepting proposals, sends the target the rest of the log, and asks the target to campaign at
-/// once. If no other leader appears within a minimum election timeout, the transfer is aborted.</summary>
+/// once. If no other leader appears within a minimum election timeout plus two round trips, the transfer is aborted.</summary>
 internal sealed class LeadershipTransfer(CoreState state, Replicator replicator)
 {
-    /// <summary>The pause between transfer attempts of a leader without capacity, in maximum election timeouts. The pause is needed because proposals are
-    /// refused during a transfer.</summary>
-    private const int SearchPauseTimeouts = 5;
-
-    private long _nextSearchMs = long.MaxValue;
+    private readonly LeadershipPolicy _policy = new(state, replicator);
     private long _deadlineMs;
     private bool _isTimeoutNowSent;
 
@@ -33,21 +29,18 @@ internal sealed class LeadershipTransfer(CoreState state, Replicator replicator)
             return TransferStatus.Pending;
         }
 
-        Progress? successor = target.IsNone ? Best() : replicator.Find(target);
+        Progress? successor = target.IsNone ? _policy.Best(StepDownReason.Transfer) : replicator.Find(target);
         if (successor is null || !state.Configuration.KeepsVote(successor.Id))
         {
             return TransferStatus.NoSuchVoter;
         }
 
-        if (!IsReadyForTransfer(successor))
+        if (!_policy.IsReadyForTransfer(successor))
         {
             return TransferStatus.Lagging;
         }
 
-        Target = successor.Id;
-        state.StepDownReason = StepDownReason.Transfer;
-        _deadlineMs = state.NowMs + state.Options.MinElectionTimeoutMs;
-        _isTimeoutNowSent = false;
+        Start(StepDownReason.Transfer, successor.Id);
         return TransferStatus.Started;
     }
 
@@ -73,20 +66,12 @@ internal sealed class LeadershipTransfer(CoreState state, Replicator replicator)
         }
     }
 
-    /// <summary>Starts a transfer if this leader lacks capacity and another voter has capacity. If no voter has capacity, this node stays leader, so that reads
-    /// and deletes still work.</summary>
-    public void TransferIfShortOfCapacity()
+    /// <summary>Starts a transfer if the policy wants another leader.</summary>
+    public void Tick()
     {
-        if (state.Capacity.IsEnough || _nextSearchMs == long.MaxValue)
+        if (Target.IsNone && _policy.Decide() is var (reason, successor))
         {
-            // Members hold the same data, so they tend to run out of capacity together. Wait two heartbeat intervals for their capacity reports.
-            _nextSearchMs = state.Capacity.IsEnough ? long.MaxValue : state.NowMs + (2L * state.Options.HeartbeatIntervalMs);
-        }
-        else if (state.NowMs >= _nextSearchMs && Best() is { Capacity.IsEnough: true, MayLead: true } successor)
-        {
-            _nextSearchMs = state.NowMs + ((long)SearchPauseTimeouts * state.Options.MaxElectionTimeoutMs);
-            Begin(successor.Id);
-            state.StepDownReason = StepDownReason.NoCapacity;
+            Start(reason, successor.Id);
         }
     }
 
@@ -94,31 +79,20 @@ internal sealed class LeadershipTransfer(CoreState state, Replicator replicator)
     /// so no committed entry can be lost.</summary>
     public void SendTimeoutNowToBest()
     {
-        if (Best() is { } successor)
+        if (_policy.Best(StepDownReason.Transfer) is { } successor)
         {
             state.Output.Send(new TimeoutNow(state.Id, successor.Id, state.Term));
         }
     }
 
-    // Picks the responding voter with the best rank (may lead, has capacity). Ties go to the longest log, then to the lowest id.
-    private Progress? Best()
+    private void Start(StepDownReason reason, NodeId target)
     {
-        Progress? best = null;
-        foreach (Progress follower in replicator.Followers)
-        {
-            if (state.Configuration.KeepsVote(follower.Id) && IsReadyForTransfer(follower)
-                && (best is null || (Rank(follower), follower.MatchIndex).CompareTo((Rank(best), best.MatchIndex)) > 0))
-            {
-                best = follower;
-            }
-        }
+        Target = target;
+        state.StepDownReason = reason;
+        state.LastTransfer = new TransferAttempt(reason, target, state.RoundTrips.AtLeastMs, state.RoundTrips.ReportOf(target)?.RoundTripMs ?? -1);
 
-        return best;
+        // The transfer takes two round trips: one for the rest of the log, and one for TimeoutNow and the target's vote request.
+        _deadlineMs = state.NowMs + state.Options.MinElectionTimeoutMs + (2 * Math.Max(0, state.RoundTrips.AtLeastMs));
+        _isTimeoutNowSent = false;
     }
-
-    private static int Rank(Progress follower) => !follower.MayLead ? 0 : follower.Capacity.IsEnough ? 2 : 1;
-
-    // True if a transfer to this follower would be quick: its missing entries are in flight, and it responded within the last minimum election timeout.
-    private bool IsReadyForTransfer(Progress follower) => follower.State == ProgressState.Replicate && follower.LastContactMs >= 0
-        && state.NowMs - follower.LastContactMs < state.Options.MinElectionTimeoutMs;
 }

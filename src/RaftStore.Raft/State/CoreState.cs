@@ -37,6 +37,8 @@ internal sealed class CoreState
         }
 
         Election = new ElectionTimer(options, this);
+        RoundTrips = new RoundTripMonitor(this);
+        Backoff = new LeadershipBackoff(this);
     }
 
     public RaftOptions Options { get; }
@@ -77,6 +79,16 @@ internal sealed class CoreState
     public StalenessTracker Staleness { get; }
 
     public ElectionTimer Election { get; }
+
+    public RoundTripMonitor RoundTrips { get; }
+
+    public LeadershipBackoff Backoff { get; }
+
+    /// <summary>The last leadership transfer that this node started; null if there was none.</summary>
+    public TransferAttempt? LastTransfer { get; set; }
+
+    /// <summary>True once the process is about to stop.</summary>
+    public bool IsDraining { get; set; }
 
     /// <summary>The last entry known to be committed; always the end of a batch, and never past the last entry.</summary>
     public long CommitIndex { get; private set; }

@@ -52,6 +52,8 @@ internal sealed class ServerMetrics(
         Member("raftstore_raft_learners", "Learners in the current configuration.", () => node.Status.Configuration.Learners.Length);
         Member("raftstore_raft_staleness_seconds", "The maximum staleness of a read on this node. Missing until a leader has contacted the node.",
             () => node.Status.FreshAsOfMs is >= 0 and long freshMs ? Math.Max(0, node.Clock.NowMs - freshMs) / 1e3 : null);
+        Member("raftstore_raft_quorum_round_trip_seconds", "A voter's shortest round trip to a quorum in the last 3 s, in steps of about 10 ms.",
+            () => node.Status.QuorumRoundTripMs is >= 0 and long roundTripMs ? roundTripMs / 1e3 : null);
         Member("raftstore_quarantined", "1 while the node's state is known to differ from the others'.", () => Flag(node.Status.Divergence is not null));
         Member("raftstore_loading", "1 while the node loads a snapshot and serves no data.", () => Flag(node.Status.Loading is not null));
         Member("raftstore_log_has_space", "0 while the disk is full and new entries are rejected.", () => Flag(node.Status.HasLogSpace));
@@ -63,6 +65,9 @@ internal sealed class ServerMetrics(
         Member("raftstore_raft_campaigns_total", "Elections that this node started.", () => node.Counters.Campaigns);
         Member("raftstore_raft_leader_changes_total", "How often the known leader changed, or was lost.", () => node.Counters.LeaderChanges);
         Member("raftstore_raft_leaders_seen_total", "How often the node found a new leader.", () => node.Counters.LeadersSeen);
+        Member("raftstore_raft_transfers_total", "Leadership transfers that this node started, by `reason`: transfer, no-capacity, slow-links or priority.",
+            "reason", () => TransferAttempt.Reasons.Select(
+                reason => (JsonNamingPolicy.KebabCaseLower.ConvertName(reason.ToString()), (double)node.Status.Transfers.GetValueOrDefault(reason))));
         Member("raftstore_raft_proposals_total", "Commands that this node appended as leader.", () => node.Counters.Proposals);
         Member("raftstore_raft_applied_batches_total", "Batches applied. Entries per batch is the size of a group commit.",
             () => node.Counters.AppliedBatches);

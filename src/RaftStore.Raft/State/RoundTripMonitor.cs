@@ -1,0 +1,207 @@
+using System.Collections.Immutable;
+using RaftStore.Raft.Membership;
+using RaftStore.Raft.Protocol;
+using RaftStore.Raft.Quorum;
+
+namespace RaftStore.Raft.State;
+
+/// <summary>Measures this voter's round trip to its nearest quorum, and collects the other voters' results. It runs in every role, because a leader alone
+/// cannot tell whether its own links are slow or all links are.</summary>
+/// <remarks>A result is the minimum over a window: load delays some probes, but a slow link delays all of them. The core knows the time only at ticks, so each
+/// sample has two bounds: the ticks before and after the response. The lower bound leaves out the time that this node was too busy to read the
+/// response.</remarks>
+internal sealed class RoundTripMonitor(CoreState state)
+{
+    /// <summary>The time between two rounds of probes. It gives a dozen samples per window.</summary>
+    public const int IntervalMs = 250;
+
+    /// <summary>How long a sample counts. It outlasts a reconnect or a garbage collection, and still lets a slow leader be replaced within ten
+    /// seconds.</summary>
+    public const int WindowMs = 3000;
+
+    /// <summary>A voter counts as unreachable after four rounds without a response.</summary>
+    private const int SilenceMs = 4 * IntervalMs;
+
+    private readonly Queue<(long AtMs, long AtLeastMs, long AtMostMs)> _samples = new();
+    private Configuration? _configuration;
+    private Peer[] _peers = [];
+    private long _previousTickMs;
+    private long _nextRoundMs = long.MinValue;
+    private long _healthyFromMs = long.MaxValue;
+    private long _quorumStampMs = -1;
+    private bool _hasNewResponses;
+
+    /// <summary>False while a member may run a build that does not know the probes.</summary>
+    public bool IsEnabled { get; set; }
+
+    /// <summary>The number of rounds so far. The results change only when a round starts.</summary>
+    public long Round { get; private set; }
+
+    /// <summary>A lower bound on the round trip to a quorum, in milliseconds; -1 if no quorum responded within the window.</summary>
+    public long AtLeastMs { get; private set; } = -1;
+
+    /// <summary>An upper bound on the same round trip; -1 if there is none.</summary>
+    public long AtMostMs { get; private set; } = -1;
+
+    /// <summary>The lowest <see cref="AtMostMs"/> since the voters or their placement last changed; -1 if there is none.</summary>
+    public long BaselineMs { get; private set; } = -1;
+
+    /// <summary>The number of other voters that respond to this node.</summary>
+    public int ReachedVoters { get; private set; }
+
+    /// <summary>The newest report of another voter; null if that voter does not respond.</summary>
+    public VoterReport? ReportOf(NodeId voter) => Find(voter) is { } peer && IsReached(peer)
+        ? peer.Report with { BaselineMs = Lower(peer.Report.BaselineMs, peer.BaselineMs) } : null;
+
+    public void Tick()
+    {
+        if (!IsEnabled)
+        {
+            return;
+        }
+
+        FollowConfiguration();
+        TakeSample();
+        _previousTickMs = state.NowMs;
+
+        // A transfer takes two syncs on the target, and has one election timeout.
+        bool isDiskSlow = state.Durability.StalledSinceMs is >= 0 and long sinceMs && state.NowMs - sinceMs > state.Options.MinElectionTimeoutMs / 2;
+        if (isDiskSlow || AtMostMs < 0)
+        {
+            _healthyFromMs = state.NowMs + WindowMs;
+        }
+
+        if (state.NowMs >= _nextRoundMs)
+        {
+            _nextRoundMs = state.NowMs + IntervalMs;
+            StartRound();
+        }
+    }
+
+    public void Step(RoundTripProbe probe)
+    {
+        bool isHealthy = state.NowMs >= _healthyFromMs && !state.IsDraining;
+        var report = new VoterReport(isHealthy, AtMostMs, BaselineMs, ReachedVoters, state.Backoff.ReturnDelayMs);
+        Send(new RoundTripResponse(state.Id, probe.From, probe.Term, probe.StampMs, report));
+    }
+
+    public void Step(RoundTripResponse response)
+    {
+        if (Find(response.From) is { } peer && response.StampMs > peer.StampMs && response.StampMs <= state.NowMs)
+        {
+            peer.StampMs = response.StampMs;
+            peer.RespondedMs = state.NowMs;
+            peer.Report = response.Report;
+            peer.BaselineMs = Lower(peer.BaselineMs, response.Report.RoundTripMs);
+            _hasNewResponses = true;
+        }
+    }
+
+    // -1 stands for "unknown".
+    private static long Lower(long oneMs, long otherMs) => oneMs < 0 || otherMs < 0 ? Math.Max(oneMs, otherMs) : Math.Min(oneMs, otherMs);
+
+    private static IEnumerable<(NodeId, string, int)> PlacementOf(Configuration configuration)
+        => configuration.Members.Where(member => configuration.IsVoter(member.Id)).Select(voter => (voter.Id, voter.Zone, voter.LeaderPriority));
+
+    private void FollowConfiguration()
+    {
+        Configuration? before = _configuration;
+        _configuration = state.Configuration;
+        if (before != _configuration && (before is null || !PlacementOf(before).SequenceEqual(PlacementOf(_configuration))))
+        {
+            // The distances may have changed on purpose, so the baselines start again.
+            _peers = state.IsVoter ? [.. _configuration.AllVoterIds.Where(id => id != state.Id).Select(id => new Peer(id))] : [];
+            _samples.Clear();
+            (AtLeastMs, AtMostMs, BaselineMs) = (-1, -1, -1);
+        }
+    }
+
+    private void TakeSample()
+    {
+        if (!_hasNewResponses || _peers.Length == 0)
+        {
+            return;
+        }
+
+        _hasNewResponses = false;
+        Configuration configuration = state.Configuration;
+        long stampMs = Math.Min(EchoedByMajority(configuration.VoterIds), configuration.IsJoint ? EchoedByMajority(configuration.OutgoingIds) : long.MaxValue);
+        if (stampMs > _quorumStampMs)
+        {
+            _quorumStampMs = stampMs;
+            _samples.Enqueue((state.NowMs, Math.Max(0, _previousTickMs - stampMs), state.NowMs - stampMs));
+        }
+    }
+
+    private long EchoedByMajority(ImmutableArray<NodeId> voters)
+    {
+        Span<long> stamps = stackalloc long[voters.Length];
+        for (int i = 0; i < voters.Length; i++)
+        {
+            stamps[i] = Find(voters[i])?.StampMs ?? state.NowMs;
+        }
+
+        return Majority.Reached(stamps);
+    }
+
+    private void StartRound()
+    {
+        Round++;
+        while (_samples.Count > 0 && state.NowMs - _samples.Peek().AtMs > WindowMs)
+        {
+            _samples.Dequeue();
+        }
+
+        (AtLeastMs, AtMostMs, ReachedVoters) = (-1, -1, 0);
+        foreach ((_, long atLeastMs, long atMostMs) in _samples)
+        {
+            (AtLeastMs, AtMostMs) = (Lower(AtLeastMs, atLeastMs), Lower(AtMostMs, atMostMs));
+        }
+
+        BaselineMs = Lower(BaselineMs, AtMostMs);
+        foreach (Peer peer in _peers)
+        {
+            ReachedVoters += IsReached(peer) ? 1 : 0;
+            Send(new RoundTripProbe(state.Id, peer.Id, state.Term, state.NowMs));
+        }
+    }
+
+    // A message that waited for the disk would measure the disk.
+    private void Send(Message message)
+    {
+        if (state.Output.IsHardStateDurable)
+        {
+            state.Output.Send(message);
+        }
+    }
+
+    private bool IsReached(Peer peer) => peer.StampMs >= 0 && state.NowMs - peer.RespondedMs <= SilenceMs;
+
+    private Peer? Find(NodeId id)
+    {
+        foreach (Peer peer in _peers)
+        {
+            if (peer.Id == id)
+            {
+                return peer;
+            }
+        }
+
+        return null;
+    }
+
+    private sealed class Peer(NodeId id)
+    {
+        public NodeId Id { get; } = id;
+
+        /// <summary>The newest of this node's timestamps that the peer has echoed; -1 for none.</summary>
+        public long StampMs { get; set; } = -1;
+
+        public long RespondedMs { get; set; }
+
+        public VoterReport Report { get; set; }
+
+        /// <summary>The lowest round trip that the peer has reported. The peer forgets its own baseline when it restarts.</summary>
+        public long BaselineMs { get; set; } = -1;
+    }
+}
