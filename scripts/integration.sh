@@ -22,12 +22,17 @@
 #                 needs root and scripts/package.sh, so it runs only if named
 #   Upgrade       a rolling upgrade from an older commit, and the way back;
 #                 FROM=COMMIT chooses one with a lower rules version
+#   Zones         real delay between network namespaces: slow leaders, zones,
+#                 the table of docs/regions.md, and ten minutes of overload
+#                 (OVERLOAD_SECONDS=N); needs root and an idle machine, so it
+#                 runs only if named
 #
 # Programs on the PATH are used first. Kubernetes and Helm come from conda-forge,
 # which needs micromamba, and etcd and Prometheus from Debian unstable; all go
 # into .build/tools. As root on Debian, apt-get installs the small tools.
 # A test whose program is still missing is skipped, and says so.
-# RAFTSTORE=PATH runs another build of the server in Helm, Kubernetes and Pods.
+# RAFTSTORE=PATH runs another build of the server in Helm, Kubernetes, Pods
+# and Zones.
 set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
@@ -39,7 +44,7 @@ export PATH=$tools/etcd/usr/bin:$PATH:$tools/kubernetes/bin:$tools/helm/bin:$too
 filter=
 for suite; do
   case $suite in
-    Backups | Dashboard | Differential | Helm | Install | Kubernetes | Monitoring | Packages | Pods | Upgrade)
+    Backups | Dashboard | Differential | Helm | Install | Kubernetes | Monitoring | Packages | Pods | Upgrade | Zones)
       filter+="|FullyQualifiedName~Integration.$suite."
       ;;
     -h | --help)
@@ -47,7 +52,7 @@ for suite; do
       exit 0
       ;;
     *) die "$USAGE" "There is no suite '$suite'. There are: Backups, Dashboard, Differential, Helm, Install, Kubernetes, Monitoring, Packages, Pods," \
-      "Upgrade." ;;
+      "Upgrade, Zones." ;;
   esac
 done
 
@@ -103,6 +108,11 @@ if [[ ($* == *Pods* || $* == *Helm*) && $(id -u) == 0 ]] && has apt-get; then
     say "Installing ${missing[*]} …"
     apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
   fi
+fi
+
+if [[ $* == *Zones* && $(id -u) == 0 ]] && has apt-get && ! { has wirefilter && has ip && has nft; }; then
+  say "Installing vde2 …"
+  apt-get update -qq && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends vde2 iproute2 nftables >/dev/null
 fi
 
 if [[ $* == *Dashboard* ]] && ! has chromium; then

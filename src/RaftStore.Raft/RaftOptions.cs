@@ -37,8 +37,9 @@ public sealed class RaftOptions
     /// <summary>Maximum unacknowledged bytes of entries in flight to one follower.</summary>
     public long MaxInflightBytes { get; init; } = 8L << 20;
 
-    /// <summary>Maximum number of AppendEntries messages in transit to one follower.</summary>
-    public int MaxInflightMessages { get; init; } = 64;
+    /// <summary>Maximum number of AppendEntries messages in transit to one follower. A write that finds the window full waits for up to one more
+    /// round trip. The default allows 10,000 messages per second to a follower that is 100 ms away.</summary>
+    public int MaxInflightMessages { get; init; } = 1024;
 
     /// <summary>Maximum number of reads waiting for confirmation in the core. One such read may serve any number of callers.</summary>
     public int MaxPendingReads { get; init; } = 4096;

@@ -25,6 +25,7 @@ internal sealed class SimulationRun : SimulatedWorld
     private readonly BackupClient _backups;
     private readonly DiskFault _disks;
     private readonly MessageFault _messageFault;
+    private readonly SlowLeaderFault _slowLeader;
     private readonly DamageInvariants _damage;
     private readonly StaleDiskInvariants _olderCopies;
 
@@ -43,6 +44,7 @@ internal sealed class SimulationRun : SimulatedWorld
         _backups = new BackupClient(this, _workload);
         _disks = new DiskFault(this, _membership, _invariants);
         _messageFault = new MessageFault(this);
+        _slowLeader = new SlowLeaderFault(this);
         _damage = new DamageInvariants(this);
         _olderCopies = new StaleDiskInvariants(this);
         Network.Sent = _invariants.FrameSent;
@@ -80,15 +82,17 @@ internal sealed class SimulationRun : SimulatedWorld
         _backups.Start();
         _disks.Start();
         _damage.Start();
+        _slowLeader.Start();
         _messageFault.Start();
         long healMs = Events.NowMs + faultyMs;
         RunUntil(() => Events.NowMs >= healMs);
         Heal();
-        long endUs = Events.NowUs + MaxHealedUs;
-        RunUntil(() => Events.NowUs >= endUs || (_workload.IsFinished && PendingWork().Length == 0));
+        RunUntilConverged();
         _workload.CheckHistory();
-        SimAssert.That(_workload.IsFinished && PendingWork().Length == 0,
-            $"the cluster has not converged a minute after everything was healed: {PendingWork()}, {string.Join("; ", Machines.Select(Describe))}");
+        CheckConverged();
+        _slowLeader.CheckPolicy(_invariants.CommittedConfiguration.Configuration, RunUntil);
+        RunUntilConverged();
+        CheckConverged();
         _invariants.Model.CheckResponses();
         _workload.FinishWatches();
         _invariants.CheckDisks();
@@ -111,6 +115,7 @@ internal sealed class SimulationRun : SimulatedWorld
         _workload.AfterIteration(machine);
         _membership.AfterIteration(machine);
         _backups.AfterIteration(machine);
+        _slowLeader.AfterIteration(machine);
         return true;
     }
 
@@ -219,6 +224,15 @@ internal sealed class SimulationRun : SimulatedWorld
         Coverage.Hit("frame refused by a full queue", counts.Refused);
         Coverage.Hit("frame overtook one of an older connection", counts.Overtook);
     }
+
+    private void RunUntilConverged()
+    {
+        long endUs = Events.NowUs + MaxHealedUs;
+        RunUntil(() => Events.NowUs >= endUs || (_workload.IsFinished && PendingWork().Length == 0));
+    }
+
+    private void CheckConverged() => SimAssert.That(_workload.IsFinished && PendingWork().Length == 0,
+        $"the cluster has not converged a minute after everything was healed: {PendingWork()}, {string.Join("; ", Machines.Select(Describe))}");
 
     private void RunUntil(Func<bool> isOver)
     {

@@ -28,8 +28,9 @@ internal static class MessageChecks
         _ => false,
     };
 
-    // Term 0 is valid only in a pre-vote rejection, which comes from a node that has never seen an election.
-    private static bool IsTerm(Message message) => message.Term <= Highest && message.Term >= (message is PreVoteResponse ? 0 : 1);
+    // Term 0 comes from a node that has never seen an election. Such a node only rejects pre-votes and measures round trips.
+    private static bool IsTerm(Message message)
+        => message.Term <= Highest && message.Term >= (message is PreVoteResponse or RoundTripProbe or RoundTripResponse ? 0 : 1);
 
     private static bool IsValid(AppendEntries append)
     {

@@ -89,6 +89,9 @@ internal sealed class SimulatedMachine : IPeerTransport
     /// <summary>The process, or null while the machine is down.</summary>
     public Replica? Replica { get; private set; }
 
+    /// <summary>The leader priority for the next start; null to let the seed decide.</summary>
+    public int? LeaderPriority { get; set; }
+
     public bool IsUp => Replica is not null;
 
     /// <summary>The machine's snapshot directory; valid only while the machine is running.</summary>
@@ -268,9 +271,14 @@ internal sealed class SimulatedMachine : IPeerTransport
             SnapshotLogBytes = _world.Profile.SnapshotLogBytes,
             SnapshotChunkBytes = 4 << 10,
             LogReserveBytes = 32 << 10,
+            LeaderPriority = LeaderPriority ?? DrawPriority(),
         };
         Replica = new Replica(options, recovered.Start, this);
     }
+
+    // In a third of the runs, each machine has one of three priorities. It is the same at every start.
+    private int DrawPriority()
+        => new RandomStream(_world.Seed, "priorities").OneIn(3) ? new RandomStream(_world.Seed, $"priority of {Name}").Below(3) - 1 : 0;
 
     private void End()
     {

@@ -14,6 +14,9 @@ internal sealed class SimulatedLink
     /// <summary>The capacity of each connection in bytes per second; 0 for no limit.</summary>
     public long BytesPerSecond { get; set; }
 
+    /// <summary>The delay that is added to every frame, in microseconds.</summary>
+    public long ExtraDelayUs { get; set; }
+
     /// <summary>The time of the last fault; -1 if there was none. A fault is a reconnection, or a lost, refused, reordered or duplicated frame.</summary>
     public long LastFaultUs { get; set; } = -1;
 

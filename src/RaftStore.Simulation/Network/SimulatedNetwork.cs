@@ -60,6 +60,9 @@ public sealed class SimulatedNetwork
     /// <summary>Limits the capacity of each connection in a direction, in bytes per second; 0 for no limit.</summary>
     public void Narrow(NodeId from, NodeId to, long bytesPerSecond) => LinkOf(from, to).BytesPerSecond = bytesPerSecond;
 
+    /// <summary>Adds a delay to every frame in a direction, in microseconds; 0 for none.</summary>
+    public void Delay(NodeId from, NodeId to, long delayUs) => LinkOf(from, to).ExtraDelayUs = delayUs;
+
     /// <summary>Until <see cref="Reconnect"/>, the sender uses dead connections, and all its frames are lost.</summary>
     public void HalfOpen(NodeId from, NodeId to) => LinkOf(from, to).IsHalfOpen = true;
 
@@ -90,6 +93,7 @@ public sealed class SimulatedNetwork
         foreach (SimulatedLink link in _links.Values)
         {
             link.BytesPerSecond = 0;
+            link.ExtraDelayUs = 0;
             MakeAnew(link);
         }
     }
@@ -122,6 +126,7 @@ public sealed class SimulatedNetwork
             return false;
         }
 
+        waitUs += link.ExtraDelayUs;
         bool isReplayed = _random.PerMille(Faults.ReplayPerMille);
         if (_random.PerMille(Faults.LossPerMille))
         {

@@ -48,6 +48,8 @@ internal static class FrameSamples
         yield return new ClusterStatusRequest(From, To, Term, 42);
         yield return new ClusterStatusResponse(From, To, Term, 42, View: null);
         yield return new StateHashReport(From, To, Term, new StateHash(3000, "0102030405060708090a0b0c0d0e0f10"), 2, WantsResponse: true);
+        yield return new RoundTripProbe(From, To, Term, 99);
+        yield return new RoundTripResponse(From, To, Term, 99, new VoterReport(true, 40, -1, 2, 10_000));
         yield return new StateRequest(From, To, Term, 3000);
         yield return new AdminRequest(From, To, Term, 43, 5000, false,
             new MembershipAction(new LearnerAddition("n4", "h4:4", "http://c4", true, new NodeId(2), 0x1122334455667788)));

@@ -64,6 +64,12 @@ internal sealed class InMemoryCluster
     /// <summary>Receives every message before the network treats it; returning false drops the message.</summary>
     public Func<Message, bool>? Filter { get; set; }
 
+    /// <summary>Gives the delay that the network adds to a message, in milliseconds.</summary>
+    public Func<Message, int>? ExtraDelayMs { get; set; }
+
+    /// <summary>Whether the nodes probe each other, as they do from rules version 5 on.</summary>
+    public bool MeasuresRoundTrips { get; set; }
+
     public long MessagesSent { get; private set; }
 
     public long EntryBytesSent { get; private set; }
@@ -313,7 +319,8 @@ internal sealed class InMemoryCluster
     {
         if (member.IsUp && member.LivesLived == life)
         {
-            member.Raft!.Tick(NowMs);
+            member.Raft!.MeasuresRoundTrips = MeasuresRoundTrips;
+            member.Raft.Tick(NowMs);
             Drain(member);
             _checker.CheckStaleness(member, NowMs);
             _transfers.Resend(member);
@@ -363,7 +370,7 @@ internal sealed class InMemoryCluster
             }
 
             int delayMs = _prng.NextBetween(1, 100) <= Network.LongDelayPercent ? _prng.NextBetween(1, 300) : _prng.NextBetween(1, 3);
-            Schedule(delayMs, () => Deliver(message));
+            Schedule(delayMs + (ExtraDelayMs?.Invoke(message) ?? 0), () => Deliver(message));
         }
     }
 

@@ -1,0 +1,106 @@
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Time;
+using RaftStore.Simulation.Tracing;
+
+namespace RaftStore.Simulation.Faults;
+
+/// <summary>Delays the leader's links. Among other faults, this only has to be safe. In a healed cluster, leadership must also move as ADR 33 says.</summary>
+internal sealed class SlowLeaderFault(SimulatedWorld world)
+{
+    private const long MinDelayUs = 100_000;
+    private const long MaxDelayUs = 400_000;
+
+    /// <summary>The longest backoff after earlier faults, with a margin for slow clocks.</summary>
+    private const long MaxReturnMs = 450_000;
+
+    private const long MaxTransferMs = 10_000;
+
+    /// <summary>Long enough for a leader with a slow clock to forget that it was slow before.</summary>
+    private const long CalmMs = 9_000;
+
+    /// <summary>Longer than a preferred member with healthy links would need to get leadership back.</summary>
+    private const long WatchMs = 14_000;
+
+    private readonly RandomStream _random = new(world.Seed, "slow leader");
+    private readonly Dictionary<NodeId, TransferAttempt> _transfers = [];
+
+    private SimulatedMachine? Leader => world.Machines.Where(machine => machine.Replica?.Core.IsEstablishedLeader == true)
+        .MaxBy(machine => machine.Replica!.Core.Term);
+
+    /// <summary>In half of the runs, delays the leader's links until the network is repaired.</summary>
+    public void Start()
+    {
+        if (_random.OneIn(2))
+        {
+            return;
+        }
+
+        world.Events.After(_random.Between(2_000_000, 7_000_000), () =>
+        {
+            if (!world.IsHealed && Leader is { } leader)
+            {
+                Delay(leader);
+            }
+        });
+    }
+
+    /// <summary>In some runs, restarts a voter with the highest priority. It must get leadership, lose it once its links are slow, and not get it back. The
+    /// cluster must have converged.</summary>
+    /// <param name="runUntil">Runs the world until the condition holds.</param>
+    public void CheckPolicy(Configuration members, Action<Func<bool>> runUntil)
+    {
+        SimulatedMachine[] voters = [.. members.VoterIds.Select(world.Machine).OfType<SimulatedMachine>().Where(machine => machine.IsUp)];
+        if (!_random.OneIn(12) || voters.Length - 1 <= members.VoterIds.Length / 2 || voters[0].Replica!.View!.Rules < Kv.RulesVersion.V5)
+        {
+            return;
+        }
+
+        SimulatedMachine preferred = voters[_random.Below(voters.Length)];
+        preferred.LeaderPriority = int.MaxValue;
+        preferred.Kill("it gets the highest priority");
+        preferred.Start();
+        SimAssert.That(Within(MaxReturnMs, IsLeading), $"{preferred.Id} is preferred and healthy, but does not get leadership");
+        SimAssert.That(!Within(CalmMs, () => !IsLeading()), $"{preferred.Id} is preferred and healthy, but loses leadership");
+
+        Delay(preferred);
+        SimAssert.That(Within(MaxTransferMs, () => Leader is { } leader && leader != preferred), $"{preferred.Id} still leads after 10 s with slow links");
+        SimAssert.That(!Within(WatchMs, IsLeading), $"{preferred.Id} gets leadership back although its links are slow");
+        world.Coverage.Hit("preferred member with slow links stayed a follower");
+        world.Network.Heal();
+
+        bool IsLeading() => preferred.Replica?.Core.IsEstablishedLeader == true;
+
+        bool Within(long ms, Func<bool> condition)
+        {
+            long endMs = world.Events.NowMs + ms;
+            runUntil(() => world.Events.NowMs >= endMs || condition());
+            return condition();
+        }
+    }
+
+    /// <summary>Called after an iteration of a machine's event loop.</summary>
+    public void AfterIteration(SimulatedMachine machine)
+    {
+        if (machine.Replica!.Core.LastTransfer is { } transfer && !ReferenceEquals(transfer, _transfers.GetValueOrDefault(machine.Id)))
+        {
+            _transfers[machine.Id] = transfer;
+            world.Trace.Print($"{machine.Id} starts a transfer to {transfer.Target}: {IdentifierFormatter.Of(transfer.Reason)}");
+            world.Coverage.Hit("slow leader started a transfer", transfer.Reason == StepDownReason.SlowLinks ? 1 : 0);
+            world.Coverage.Hit("transfer to a preferred member started", transfer.Reason == StepDownReason.Priority ? 1 : 0);
+        }
+    }
+
+    private void Delay(SimulatedMachine machine)
+    {
+        long delayUs = _random.Between(MinDelayUs, MaxDelayUs);
+        int directions = _random.Below(3);
+        (long outUs, long inUs) = (directions == 0 ? 0 : delayUs, directions == 1 ? 0 : delayUs);
+        foreach (SimulatedMachine other in world.Present.Where(other => other != machine))
+        {
+            world.Network.Delay(machine.Id, other.Id, outUs);
+            world.Network.Delay(other.Id, machine.Id, inUs);
+        }
+
+        world.Trace.Print($"the links of {machine.Id} are slow: {outUs / 1000} ms out, {inUs / 1000} ms in");
+    }
+}
