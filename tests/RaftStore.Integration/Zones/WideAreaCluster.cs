@@ -3,6 +3,7 @@ using System.Globalization;
 using System.Net;
 using System.Net.Sockets;
 using System.Runtime.InteropServices;
+using System.Text;
 using System.Text.Json.Nodes;
 using Microsoft.Win32.SafeHandles;
 using RaftStore.Integration.Pods;
@@ -88,9 +89,25 @@ internal sealed partial class WideAreaCluster : IDisposable
     }
 
     /// <summary>Sets the delay from each node to each other node, in milliseconds.</summary>
-    public Task DelayAsync(Func<int, int, double> delayMs) => Task.WhenAll(Links.Select(link => File.WriteAllTextAsync(
-        ConsoleOf(link.Left, link.Right),
-        string.Create(CultureInfo.InvariantCulture, $"delay LR {delayMs(link.Left, link.Right)}\ndelay RL {delayMs(link.Right, link.Left)}\n"))));
+    public Task DelayAsync(Func<int, int, double> delayMs) => Task.WhenAll(Links.Select(async link =>
+    {
+        using Socket socket = new(AddressFamily.Unix, SocketType.Stream, ProtocolType.Unspecified);
+        await socket.ConnectAsync(new UnixDomainSocketEndPoint(ConsoleOf(link.Left, link.Right)));
+        using StreamReader responses = new(new NetworkStream(socket));
+        foreach ((string direction, int from, int to) in new[] { ("LR", link.Left, link.Right), ("RL", link.Right, link.Left) })
+        {
+            // wirefilter takes one command per read, so wait for each response.
+            await socket.SendAsync(Encoding.ASCII.GetBytes(string.Create(CultureInfo.InvariantCulture, $"delay {direction} {delayMs(from, to)}\n")));
+            string? line;
+            do
+            {
+                line = await responses.ReadLineAsync();
+            }
+            while (line is not null && !line.StartsWith("VDEwf$ ", StringComparison.Ordinal));
+
+            Assert.Equal("VDEwf$ 1000 Success", line);
+        }
+    }));
 
     /// <summary>The round trip between two nodes in milliseconds, measured with TCP handshakes.</summary>
     public async Task<double> RoundTripMsAsync(int from, int to)
@@ -144,13 +161,13 @@ internal sealed partial class WideAreaCluster : IDisposable
 
     private string ConsoleOf(int left, int right) => $"{Network.Directory}/link{left}-{right}";
 
-    // wirefilter splits its argument at the first colon, so each tap's URL goes into a file. It takes commands from standard input, which is a FIFO here.
+    // wirefilter splits its argument at the first colon, so each tap's URL goes into a file. It ends with its standard input, so that is a FIFO.
     private async Task CreateLinkAsync(int left, int right)
     {
         (string console, string leftTap, string rightTap) = (ConsoleOf(left, right), $"tap{left}-{right}", $"tap{right}-{left}");
         ServerProcess filter = Network.Start(PodNetwork.Outside, "sh", "-ec",
-            $"cd {Network.Directory}; mkfifo {console}; echo tap://{leftTap} >{leftTap}; echo tap://{rightTap} >{rightTap}; "
-            + $"exec wirefilter --vde-plug $PWD/{leftTap}:$PWD/{rightTap} <>{console}");
+            $"cd {Network.Directory}; mkfifo {console}.in; echo tap://{leftTap} >{leftTap}; echo tap://{rightTap} >{rightTap}; "
+            + $"exec wirefilter --vde-plug $PWD/{leftTap}:$PWD/{rightTap} --mgmt {console} <>{console}.in");
         await Network.PrintsAsync(filter, "starting");
         foreach ((int node, int peer, string tap) in new[] { (left, right, leftTap), (right, left, rightTap) })
         {
