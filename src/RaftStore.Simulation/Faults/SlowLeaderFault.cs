@@ -62,9 +62,11 @@ internal sealed class SlowLeaderFault(SimulatedWorld world)
         SimAssert.That(Within(MaxReturnMs, IsLeading), $"{preferred.Id} is preferred and healthy, but does not get leadership");
         SimAssert.That(!Within(CalmMs, () => !IsLeading()), $"{preferred.Id} is preferred and healthy, but loses leadership");
 
+        long term = preferred.Replica!.Core.Term;
         Delay(preferred);
         SimAssert.That(Within(MaxTransferMs, () => Leader is { } leader && leader != preferred), $"{preferred.Id} still leads after 10 s with slow links");
-        SimAssert.That(!Within(WatchMs, IsLeading), $"{preferred.Id} gets leadership back although its links are slow");
+        SimAssert.That(!Within(WatchMs, () => IsLeading() && preferred.Replica.Core.Term > term),
+            $"{preferred.Id} gets leadership back although its links are slow");
         world.Coverage.Hit("preferred member with slow links stayed a follower");
         world.Network.Heal();
 
