@@ -40,6 +40,32 @@ public sealed class ZoneTests(ITestOutputHelper output)
         Task<double> PutAtFollowersMsAsync() => MedianMsAsync(201, () => cluster.PutAsync(followers[Random.Shared.Next(2)]));
     }
 
+    [Theory]
+    [InlineData(3, 1)]
+    [InlineData(5, 2)]
+    public async Task Minority_LinksDelayed_DoesNotShowInLatency(int voters, int slowVoters)
+    {
+        using WideAreaCluster cluster = await StartAsync((_, _) => 0, [.. Enumerable.Repeat("", voters)]);
+        (int leader, long term) = await cluster.LeaderAsync();
+        int[] followers = [.. cluster.Nodes.Except([leader])];
+        int[] slow = followers[..slowVoters];
+        double[] normalMs = await MeasureAsync();
+        await cluster.DelayAsync((from, to) => slow.Contains(from) || slow.Contains(to) ? 200 : 0);
+        await Eventually.PassAsync(TimeSpan.FromSeconds(1));
+        double[] laterMs = await MeasureAsync();
+
+        output.WriteLine("Put and read at the leader, then at a healthy follower, without and with a slow minority: "
+            + string.Join(", ", normalMs.Zip(laterMs, (normal, later) => $"{normal:F2} and {later:F2} ms")));
+        Assert.Equal((leader, term), await cluster.LeaderAsync(leader));
+        Assert.All(normalMs.Zip(laterMs), pair => Assert.InRange(pair.Second, 0, 2 * pair.First));
+
+        async Task<double[]> MeasureAsync() =>
+        [
+            await MedianMsAsync(301, () => cluster.PutAsync(leader)), await MedianMsAsync(301, () => cluster.GetAsync(leader)),
+            await MedianMsAsync(301, () => cluster.PutAsync(followers[^1])), await MedianMsAsync(301, () => cluster.GetAsync(followers[^1])),
+        ];
+    }
+
     [Fact]
     public async Task FiveVoters_InThreeZones_CommitInOneRoundTripAndSurviveEachZone()
     {
