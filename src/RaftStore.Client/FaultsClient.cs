@@ -20,7 +20,7 @@ public sealed class FaultsClient
     public Task<NodeFaults> ChangeAsync(Uri node, FaultChange change, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(change);
-        FaultsRequest body = new(StallLogMs: change.StallLogMs, TickFactor: change.TickFactor);
+        FaultsRequest body = new(StallLogMs: change.StallLogMs, TickFactor: change.TickFactor, Reset: change.Reset.Count > 0 ? change.Reset : null);
         if (change.To.Count + change.From.Count > 0)
         {
             body = body with { To = change.To, From = change.From, Drop = change.Drop, DelayMs = change.DelayMs };
@@ -53,6 +53,9 @@ public sealed class FaultChange
 
     /// <summary>The delay of the messages that <c>To</c> and <c>From</c> select, in milliseconds; at most 60,000.</summary>
     public int DelayMs { get; init; }
+
+    /// <summary>The node closes its connections with these members, once. Both sides then reconnect.</summary>
+    public IReadOnlyList<string> Reset { get; init; } = [];
 
     /// <summary>How long each write to the log is delayed, in milliseconds; at most 600,000.</summary>
     public int? StallLogMs { get; init; }

@@ -7,9 +7,10 @@ namespace RaftStore.Contracts;
 /// <param name="DelayMs">The delay of the affected messages, 0 to 60,000.</param>
 /// <param name="StallLogMs">The delay of each log write, 0 to 600,000.</param>
 /// <param name="TickFactor">The speed of the node's clock, 0.1 to 10; 1 is normal.</param>
+/// <param name="Reset">The names or ids of members. This node closes its connections with these members, once.</param>
 public sealed record FaultsRequest(
     IReadOnlyList<string>? To = null, IReadOnlyList<string>? From = null, bool? Drop = null, int? DelayMs = null, int? StallLogMs = null,
-    double? TickFactor = null);
+    double? TickFactor = null, IReadOnlyList<string>? Reset = null);
 
 /// <summary>The injected faults of one node; see <see cref="FaultsRequest"/>.</summary>
 /// <param name="FramesDropped">Messages dropped on purpose since the node started.</param>

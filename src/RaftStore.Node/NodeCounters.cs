@@ -8,6 +8,7 @@ namespace RaftStore.Node;
 /// <param name="ReadRounds">Confirmation rounds; one round serves all waiting reads.</param>
 /// <param name="ForwardedWrites">Writes forwarded to the leader.</param>
 /// <param name="ForwardedWritesServed">Writes proposed for other members.</param>
+/// <param name="ForwardedWritesRetried">Forwarded writes that were retried because the log showed that their leader never committed them.</param>
 /// <param name="RefusedWrites">Writes refused because a queue, a table or the disk was full.</param>
 /// <param name="TimedOutWrites">Writes that timed out.</param>
 /// <param name="FailedWrites">Local writes that the event loop ended as not applied or with an unknown outcome.</param>
@@ -18,6 +19,7 @@ namespace RaftStore.Node;
 /// <param name="Campaigns">Elections that this node started.</param>
 /// <param name="LeaderChanges">How many times the known leader changed or was lost.</param>
 /// <param name="LeadersSeen">How many times the node learned of a new leader, or found a leader after having none.</param>
+/// <param name="LeaderFailures">How many times the node gave up its leader because the leader closed its connections and accepted no new one.</param>
 /// <param name="SnapshotsTaken">Snapshots written.</param>
 /// <param name="SnapshotsFailed">Snapshots abandoned because the disk was full.</param>
 /// <param name="SnapshotsSent">Snapshots that this node sent and a follower installed.</param>
@@ -32,6 +34,7 @@ public readonly record struct NodeCounters(
     long ReadRounds,
     long ForwardedWrites,
     long ForwardedWritesServed,
+    long ForwardedWritesRetried,
     long RefusedWrites,
     long TimedOutWrites,
     long FailedWrites,
@@ -42,6 +45,7 @@ public readonly record struct NodeCounters(
     long Campaigns,
     long LeaderChanges,
     long LeadersSeen,
+    long LeaderFailures,
     long SnapshotsTaken,
     long SnapshotsFailed,
     long SnapshotsSent,

@@ -15,6 +15,13 @@ public sealed record NodeStatus
     /// <summary>The known leader, or none. A leader reports itself here only after applying the first entry of its term.</summary>
     public required NodeId Leader { get; init; }
 
+    /// <summary>True while a failover or a leadership transfer is under way, for a minimum election timeout at most. <see cref="Leader"/> is then
+    /// none.</summary>
+    public bool IsChangingLeader { get; init; }
+
+    /// <summary>True if there is no leader, and none is expected at once. Requests that should fail without a leader check this property.</summary>
+    public bool IsLeaderless => Leader.IsNone && !IsChangingLeader;
+
     /// <summary>The highest log index that the node knows to be committed.</summary>
     public required long CommitIndex { get; init; }
 

@@ -6,7 +6,7 @@ namespace RaftStore.Cluster.Faults;
 
 /// <summary>Injects faults into one node: it drops or delays frames to and from other members, slows down log writes, or changes the speed of the clock. The
 /// injector wraps the node's interfaces, so the node is unaware of the faults.</summary>
-/// <remarks>Faults affect only frames between members. Connections stay open, so the peer sees only silence, as in a network partition.</remarks>
+/// <remarks>Except after <see cref="Reset"/>, connections stay open, so the peer sees only silence, as in a network partition.</remarks>
 internal sealed class FaultInjector : IDisposable
 {
     private readonly Lock _gate = new();
@@ -51,6 +51,9 @@ internal sealed class FaultInjector : IDisposable
             return plan;
         }
     }
+
+    /// <summary>Closes the connections with the named members, in both directions.</summary>
+    public void Reset(IReadOnlyCollection<string> peers) => Volatile.Read(ref _transport)?.Reset(peers);
 
     /// <summary>Wraps the node's transport to inject faults into outgoing frames.</summary>
     public IPeerTransport Over(PeerTransport transport)

@@ -73,4 +73,8 @@ internal sealed record FaultPlan
 /// <param name="Fault">The fault for frames to and from the listed nodes. An empty fault clears the previous fault.</param>
 /// <param name="LogStallMs">Delay of log writes, in milliseconds; null for no change.</param>
 /// <param name="TickFactor">The clock's speed, from <see cref="NodeClock.MinFactor"/> to <see cref="NodeClock.MaxFactor"/>; null for no change.</param>
-internal sealed record FaultChange(IReadOnlyList<string> To, IReadOnlyList<string> From, PeerFault Fault, int? LogStallMs, double? TickFactor);
+internal sealed record FaultChange(IReadOnlyList<string> To, IReadOnlyList<string> From, PeerFault Fault, int? LogStallMs, double? TickFactor)
+{
+    /// <summary>The members whose connections are closed once. A reset does not become part of the plan.</summary>
+    public IReadOnlyList<string> Reset { get; init; } = [];
+}

@@ -85,8 +85,12 @@ internal sealed class RunningNode : IDisposable
             faults?.Drive(runtime);
             RunningNode running = new(identity, replica, transport, runtime, recovered.Log, dependencies, settings, onRemoved);
             runtime.Start();
-            transport.Start(new PeerCallbacks(faults?.Before(replica.Receive) ?? replica.Receive, replica.PeerConnected, replica.PeerLost, onRemoved),
-                replica.Status.Configuration);
+            PeerCallbacks callbacks = new(faults?.Before(replica.Receive) ?? replica.Receive, replica.PeerConnected, replica.PeerLost, onRemoved)
+            {
+                Disconnected = replica.PeerDisconnected,
+                Down = replica.PeerDown,
+            };
+            transport.Start(callbacks, replica.Status.Configuration);
             running._addresses.Start();
             NodeLog.Running(log, identity.Name, identity.Node, identity.Cluster, recovered.Found.HardState.Term, LastIndexOf(recovered.Found));
             return running;

@@ -1,4 +1,3 @@
-using System.Net.Sockets;
 using RaftStore.Node.Messages;
 
 namespace RaftStore.Cluster.Transport;
@@ -59,22 +58,7 @@ internal sealed class MemberCertificateCheck(PeerTransport transport, PeerSocket
     }
 
     /// <returns>Null if the member does not respond at the address.</returns>
-    private Configuration? Ask(Member member, string address)
-    {
-        PeerIdentity self = transport.Self;
-        HandshakeRequest request = HandshakeRules.CreateRequest(self, member, default) with { Channel = HandshakeChannel.Probe };
-        try
-        {
-            using PeerSocket socket = sockets.Connect(address, limits.ConnectTimeoutMs);
-            socket.CheckIsOf(member.Name, member.PeerAddress);
-            socket.SendAll(HandshakeFrames.Encode(request), limits.ConnectTimeoutMs);
-            HandshakeResponse response = HandshakeFrames.ReadResponse(socket, limits.ConnectTimeoutMs, MaxResponseBytes);
-            HandshakeRules.CheckResponse(response, request);
-            return ConfigurationCodec.TryDecode(response.Members);
-        }
-        catch (Exception e) when (e is SocketException or HandshakeException or FormatException or ObjectDisposedException)
-        {
-            return null;
-        }
-    }
+    private Configuration? Ask(Member member, string address) =>
+        ProbeClient.TryAskMember(transport.Self, member, address, limits.ConnectTimeoutMs, sockets) is { } response
+            ? ConfigurationCodec.TryDecode(response.Members) : null;
 }

@@ -55,6 +55,9 @@ internal sealed class OutgoingConnection : IDisposable
         _thread = new Thread(Run, maxStackSize: 256 << 10) { IsBackground = true, Name = $"to {peer.Name} {channel}" };
     }
 
+    /// <summary>The IP address and port at which the peer last accepted this channel; null if it never has. Any thread may read it.</summary>
+    public string? LastAddress { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); }
+
     public void Start() => _thread.Start();
 
     /// <summary>Sends or queues a frame. Never blocks.</summary>
@@ -99,6 +102,17 @@ internal sealed class OutgoingConnection : IDisposable
         lock (_gate)
         {
             _mayBeOver = true;
+        }
+
+        _wake.Set();
+    }
+
+    /// <summary>Ends the current connection as if it had failed.</summary>
+    public void Break()
+    {
+        lock (_gate)
+        {
+            _isBroken = true;
         }
 
         _wake.Set();
@@ -154,7 +168,9 @@ internal sealed class OutgoingConnection : IDisposable
             _events.Connected(_peer.Id, _channel);
             long connectedMs = Environment.TickCount64;
             string why = SendUntilLost(ref socket, address);
-            if (Environment.TickCount64 - connectedMs > _limits.RedialMaxMs)
+
+            // The control channel always returns quickly. A few resets in a row must not keep heartbeats away for an election timeout.
+            if (_channel == PeerChannel.Control || Environment.TickCount64 - connectedMs > _limits.RedialMaxMs)
             {
                 delay.Reset();
             }
@@ -178,6 +194,7 @@ internal sealed class OutgoingConnection : IDisposable
             }
 
             _socket = socket;
+            LastAddress = socket.Target!.ToString();
             _isBroken = false;
             _mayBeOver = false;
             _isSending = false;

@@ -3,6 +3,8 @@ namespace RaftStore.Cluster.Transport;
 /// <summary>All connections with one other node, by channel and direction. Written under the transport's lock.</summary>
 internal sealed class PeerLink(Member peer, bool isNonMember, OutgoingConnection[] outgoing)
 {
+    private int _isProbed;
+
     /// <summary>The peer's description, from the configuration or, for a non-member, from the handshake.</summary>
     public Member Peer { get; } = peer;
 
@@ -17,6 +19,14 @@ internal sealed class PeerLink(Member peer, bool isNonMember, OutgoingConnection
 
     /// <summary>When the peer stopped being a member, as <see cref="Environment.TickCount64"/>; -1 while it is a member.</summary>
     public long LeftMs { get; set; } = -1;
+
+    /// <summary>True if the other node has any connection to this node.</summary>
+    public bool HasIncoming => Array.Exists(Incoming, socket => socket is not null);
+
+    /// <summary>Allows one probe at a time, because a probe occupies a thread. Needs no lock.</summary>
+    public bool TryBeginProbe() => Interlocked.Exchange(ref _isProbed, 1) == 0;
+
+    public void EndProbe() => Volatile.Write(ref _isProbed, 0);
 
     public void Close()
     {

@@ -39,4 +39,8 @@ internal static partial class PeerLog
 
     [LoggerMessage(2010, LogLevel.Debug, "Not yet connected to {Peer} (id {PeerId}{Standing}) for {Channel} at {Address}: {Why}")]
     public static partial void NotYetConnected(ILogger log, string peer, NodeId peerId, string standing, PeerChannel channel, string address, string why);
+
+    [LoggerMessage(2011, LogLevel.Warning,
+        "{Peer} (id {PeerId}) seems to be down: its connections ended, and it accepts no new one at {Address}. If it was the leader, a failover begins now")]
+    public static partial void Down(ILogger log, string peer, NodeId peerId, string address);
 }

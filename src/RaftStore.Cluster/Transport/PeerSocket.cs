@@ -37,6 +37,9 @@ internal sealed class PeerSocket : IDisposable
     /// <summary>The remote address, for the log.</summary>
     public string Remote { get; }
 
+    /// <summary>The address that <see cref="Connect"/> reached; null for an accepted connection.</summary>
+    public IPEndPoint? Target { get; private init; }
+
     public bool IsClosed => Volatile.Read(ref _isClosed) != 0;
 
     /// <summary>Connects.</summary>
@@ -58,7 +61,7 @@ internal sealed class PeerSocket : IDisposable
                 throw new SocketException(error);
             }
 
-            return new PeerSocket(socket, meter);
+            return new PeerSocket(socket, meter) { Target = target };
         }
         catch
         {

@@ -183,12 +183,9 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         // If the peer's process ended, the outgoing connection is dead too. Check that connection now, before a request has to wait for it.
         ProbePeer(from.Id);
         socket.Dispose();
-        lock (_gate)
+        if (Forget(socket, from.Id, channel, events) is { } silent)
         {
-            if (_links.TryGetValue(from.Id, out PeerLink? link) && link.Incoming[(int)channel] == socket)
-            {
-                link.Incoming[(int)channel] = null;
-            }
+            ReportIfDown(silent, events);
         }
 
         return true;
@@ -205,6 +202,16 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
             {
                 _stopped.WaitOne(waitMs);
             }
+        }
+    }
+
+    /// <summary>Breaks the connections with the named peers, for fault injection. They are opened again as after any other failure.</summary>
+    public void Reset(IReadOnlyCollection<string> names)
+    {
+        foreach (PeerLink link in Links.Values.Where(link => names.Contains(link.Peer.Name)))
+        {
+            Array.ForEach(link.Incoming, socket => socket?.Dispose());
+            Array.ForEach(link.Outgoing, connection => connection.Break());
         }
     }
 
@@ -235,6 +242,53 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
                 connection.Join(TimeSpan.FromSeconds(1));
             }
         }
+    }
+
+    /// <summary>Removes an incoming connection that has ended.</summary>
+    /// <returns>The link if this was the last connection from a member. The node has then received all of that member's frames.</returns>
+    private PeerLink? Forget(PeerSocket socket, NodeId peer, PeerChannel channel, PeerCallbacks events)
+    {
+        lock (_gate)
+        {
+            if (!_links.TryGetValue(peer, out PeerLink? link) || link.Incoming[(int)channel] != socket)
+            {
+                return null;
+            }
+
+            link.Incoming[(int)channel] = null;
+            if (_isStopped || link.IsNonMember || link.HasIncoming)
+            {
+                return null;
+            }
+
+            events.Disconnected(peer);
+            return link;
+        }
+    }
+
+    /// <summary>Probes a member whose connections have all ended. A dead process refuses the probe. A dying process, or a proxy in front of a dead one, accepts
+    /// the probe and then closes it. The probe goes to the last known IP address, so that it does not wait for DNS.</summary>
+    private void ReportIfDown(PeerLink link, PeerCallbacks events)
+    {
+        if (link.Outgoing[(int)PeerChannel.Control].LastAddress is not { } address || !link.TryBeginProbe())
+        {
+            return;
+        }
+
+        bool responds = ProbeClient.TryAskMember(Self, link.Peer, address, _limits.ConnectTimeoutMs, _sockets) is not null;
+        link.EndProbe();
+        lock (_gate)
+        {
+            // Report under the lock, so that the report cannot overtake a frame of a new connection.
+            if (responds || _isStopped || link.HasIncoming)
+            {
+                return;
+            }
+
+            events.Down(link.Peer.Id);
+        }
+
+        PeerLog.Down(_log, link.Peer.Name, link.Peer.Id, address);
     }
 
     /// <summary>Opens the channels to a node, or opens them again if its name has changed.</summary>
@@ -305,7 +359,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         {
             foreach (PeerLink link in _links.Values)
             {
-                bool isSilentNonMember = link.IsNonMember && Array.TrueForAll(link.Incoming, socket => socket is null);
+                bool isSilentNonMember = link.IsNonMember && !link.HasIncoming;
                 bool hasLeft = link.LeftMs >= 0 && Environment.TickCount64 - link.LeftMs >= _limits.LingerMs;
                 if (isSilentNonMember || hasLeft)
                 {
@@ -412,4 +466,11 @@ internal sealed record PeerCallbacks(
     Func<NodeId, PeerChannel, ReadOnlyMemory<byte>, string?> Receive,
     Action<NodeId, PeerChannel> Connected,
     Action<NodeId, PeerChannel> Lost,
-    Action<string> Removed);
+    Action<string> Removed)
+{
+    /// <summary>All connections from a member have ended. Must not block.</summary>
+    public Action<NodeId> Disconnected { get; init; } = _ => { };
+
+    /// <summary>A disconnected member did not respond to a probe either, so its process has probably ended. Must not block.</summary>
+    public Action<NodeId> Down { get; init; } = _ => { };
+}

@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using RaftStore.Node.Messages;
 
 namespace RaftStore.Cluster.Transport;
 
@@ -23,6 +24,27 @@ internal static class ProbeClient
         bool needsStatedHost = !socket.IsOf(node.Name, address) && socket.IsOf(node.Name, node.PeerAddress);
         socket.CheckIsOf(node.Name, needsStatedHost && LeadsTo(node.PeerAddress, address) ? node.PeerAddress : address);
         return node;
+    }
+
+    /// <summary>Probes a known member.</summary>
+    /// <returns>Null if that member does not respond at the address.</returns>
+    /// <inheritdoc cref="Ask" path="/param"/>
+    public static HandshakeResponse? TryAskMember(PeerIdentity asker, Member member, string address, int timeoutMs, PeerSockets sockets)
+    {
+        HandshakeRequest request = HandshakeRules.CreateRequest(asker, member, default) with { Channel = HandshakeChannel.Probe };
+        try
+        {
+            using PeerSocket socket = sockets.Connect(address, timeoutMs);
+            socket.CheckIsOf(member.Name, member.PeerAddress);
+            socket.SendAll(HandshakeFrames.Encode(request), timeoutMs);
+            HandshakeResponse response = HandshakeFrames.ReadResponse(socket, timeoutMs, MemberCertificateCheck.MaxResponseBytes);
+            HandshakeRules.CheckResponse(response, request);
+            return response;
+        }
+        catch (Exception e) when (e is SocketException or HandshakeException or FormatException or ObjectDisposedException)
+        {
+            return null;
+        }
     }
 
     /// <summary>Whether the host that a node advertises resolves to the probed address. Discovery probes IP addresses, but certificates name hosts.</summary>

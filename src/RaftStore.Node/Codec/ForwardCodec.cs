@@ -10,10 +10,13 @@ internal static class ForwardCodec
     public const int FrameBytes = 256 << 10;
 
     /// <summary>The maximum command length in bytes: a command must fit into one log batch.</summary>
-    public const int MaxCommandBytes = EntryBatch.MaxLengthBytes - EntryBatch.HeaderBytes - EntryBatch.EntryHeaderBytes;
+    public const int MaxCommandBytes = EntryBatch.MaxLengthBytes - EntryBatch.HeaderBytes - EntryBatch.EntryHeaderBytes - EntryOrigin.LengthBytes;
 
     /// <summary>The length of a sampled command's trace context in a frame, in bytes.</summary>
     public const int TraceBytes = sizeof(uint) + TraceIdBytes + SpanIdBytes;
+
+    /// <summary>The bit of a command's timeout that holds <see cref="ForwardedCommand.RecordsOrigin"/>. Older builds refuse it.</summary>
+    private const uint RecordsOriginBit = 1u << 31;
 
     private const int TraceIdBytes = 16;
     private const int SpanIdBytes = 8;
@@ -44,7 +47,7 @@ internal static class ForwardCodec
         foreach (ref readonly ForwardedCommand command in commands)
         {
             writer.UInt64(command.Id);
-            writer.UInt32(command.TimeoutMs);
+            writer.UInt32(command.TimeoutMs | (command.RecordsOrigin ? RecordsOriginBit : 0));
             writer.UInt32((uint)command.Command.Length);
             command.Command.Span.CopyTo(writer.Reserve(command.Command.Length));
         }
@@ -121,12 +124,12 @@ internal static class ForwardCodec
             ulong id = reader.UInt64();
             uint timeoutMs = reader.UInt32();
             ReadOnlyMemory<byte> command = reader.Bytes(reader.UInt32());
-            if (command.IsEmpty || command.Length > MaxCommandBytes || timeoutMs > int.MaxValue)
+            if (command.IsEmpty || command.Length > MaxCommandBytes)
             {
                 return null;
             }
 
-            commands[i] = new ForwardedCommand(id, timeoutMs, command);
+            commands[i] = new ForwardedCommand(id, timeoutMs & ~RecordsOriginBit, command, RecordsOrigin: timeoutMs >= RecordsOriginBit);
         }
 
         commandBytes -= reader.Remaining;

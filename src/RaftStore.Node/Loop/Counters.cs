@@ -19,6 +19,10 @@ internal sealed class Counters
 
     public long ForwardedWrites { get; set; }
 
+    public long ForwardedWritesRetried { get; set; }
+
+    public long LeaderFailures { get; set; }
+
     public long ForwardedWritesServed { get; set; }
 
     public long RefusedWrites { get; set; }
@@ -64,6 +68,7 @@ internal sealed class Counters
         ReadRounds,
         ForwardedWrites,
         ForwardedWritesServed,
+        ForwardedWritesRetried,
         RefusedWrites,
         TimedOutWrites,
         FailedWrites,
@@ -74,6 +79,7 @@ internal sealed class Counters
         Campaigns,
         LeaderChanges,
         LeadersSeen,
+        LeaderFailures,
         SnapshotsTaken,
         SnapshotsFailed,
         SnapshotsSent,

@@ -11,6 +11,12 @@ internal sealed record LogCompletionInput(LogCompletion Completion);
 /// <summary>A connection to a peer was opened or lost.</summary>
 internal sealed record PeerConnectionChange(NodeId Peer, PeerChannel Channel, bool IsConnected);
 
+/// <summary>All connections from a peer have ended.</summary>
+internal sealed record PeerDisconnectedInput(NodeId Peer);
+
+/// <summary>A peer whose connections have ended accepts no new connection.</summary>
+internal sealed record PeerDownInput(NodeId Peer);
+
 /// <summary>Reports whether the process is low on memory.</summary>
 internal sealed record MemoryReport(bool IsLow);
 

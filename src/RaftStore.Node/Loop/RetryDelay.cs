@@ -3,18 +3,19 @@ namespace RaftStore.Node.Loop;
 /// <summary>Delays a retry to the same leader, so that a stale leader hint cannot cause a busy loop. A new leader or term ends the delay.</summary>
 internal sealed class RetryDelay
 {
-    /// <summary>The delay is longer than a round trip, but negligible compared with an election.</summary>
+    /// <summary>The delay is longer than a round trip.</summary>
     private const int DelayMs = 50;
 
     private long _untilMs = long.MinValue;
     private NodeId _leader;
     private long _term;
 
-    public void Begin(RaftNode core, long nowMs)
+    /// <summary>Begins the delay for the leader to which the failed request went.</summary>
+    public void Begin(NodeId leader, long term, long nowMs)
     {
         _untilMs = nowMs + DelayMs;
-        _leader = core.Leader;
-        _term = core.Term;
+        _leader = leader;
+        _term = term;
     }
 
     public void End() => _untilMs = long.MinValue;

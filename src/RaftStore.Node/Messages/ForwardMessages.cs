@@ -30,7 +30,8 @@ internal enum ForwardOutcome : byte
 /// <summary>One command that a follower forwards.</summary>
 /// <param name="Id">The sender's id for the command. Ids are never reused.</param>
 /// <param name="TimeoutMs">How much longer the caller waits, in milliseconds.</param>
-internal readonly record struct ForwardedCommand(ulong Id, uint TimeoutMs, ReadOnlyMemory<byte> Command);
+/// <param name="RecordsOrigin">True if the command's entry must record the sender and the id. Needs rules version 5.</param>
+internal readonly record struct ForwardedCommand(ulong Id, uint TimeoutMs, ReadOnlyMemory<byte> Command, bool RecordsOrigin = false);
 
 /// <summary>Commands for the leader of exactly <paramref name="Term"/>. A leader of any other term refuses the commands, so a late or repeated frame is
 /// harmless.</summary>

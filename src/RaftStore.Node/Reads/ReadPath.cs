@@ -18,6 +18,7 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
     private WaiterList<ReadWaiter> _waiting = new();
     private WaiterList<ReadWaiter> _pending = new();
     private ReadId? _pendingId;
+    private (NodeId Leader, long Term) _asked;
 
     /// <summary>True while a ReadIndex is pending. New reads then wait for the next ReadIndex.</summary>
     public bool IsReadIndexPending => _pendingId is not null;
@@ -106,6 +107,7 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
         ReadId id = new((long)context.Ids.Next());
         (_pending, _waiting) = (_waiting, _pending);
         _pendingId = id;
+        _asked = (core.Leader, core.Term);
         context.Counters.ReadRounds++;
         core.ReadIndex(id);
     }
@@ -148,7 +150,7 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
         }
 
         _pendingId = null;
-        _retryDelay.Begin(context.Core, context.NowMs);
+        _retryDelay.Begin(_asked.Leader, _asked.Term, context.NowMs);
 
         // Requeue the reads of the failed ReadIndex ahead of the reads that arrived later.
         MoveAll(_waiting, _pending);

@@ -17,6 +17,8 @@ internal sealed class CoreInputHandler(LoopContext context, LogState log, HeldMe
         inputs.Add<AppendEntries>(Handle);
         inputs.Add<LogCompletionInput>(Handle);
         inputs.Add<PeerConnectionChange>(Handle);
+        inputs.Add<PeerDisconnectedInput>(input => _core.PeerDisconnected(input.Peer));
+        inputs.Add<PeerDownInput>(input => context.Counters.LeaderFailures += _core.PeerDown(input.Peer) ? 1 : 0);
         inputs.Add<LogFetchResponse>(_core.LogFetched);
         inputs.Add<InstallSnapshotResponse>(_core.Step);
         inputs.Add<DrainNotice>(_ => _core.Drain());

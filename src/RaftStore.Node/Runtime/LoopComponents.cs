@@ -36,7 +36,7 @@ internal sealed class LoopComponents
         LeaderlessTimer leaderless = new(context);
         _rpc = new PeerRpc(context, start.Microseconds);
         _writes = new WritePath(context, _log, leaderless, _rpc, writePool, start.Microseconds);
-        Applier = new Applier(start, context, _writes.Proposed);
+        Applier = new Applier(start, context, _writes);
         _reads = new ReadPath(context, leaderless, Applier);
         LogRetention retention = new(context, _log);
         SnapshotScheduler snapshots = new(context, Applier, _log, retention, workers.Snapshots, latest, start.InitialMembers);

@@ -210,6 +210,12 @@ public sealed class Replica
     /// <summary>Reports that a connection to a peer was lost, along with all frames queued on it.</summary>
     public void PeerLost(NodeId peer, PeerChannel channel) => _inputs.AddEvent(new PeerConnectionChange(peer, channel, IsConnected: false));
 
+    /// <summary>Reports that all connections from a peer have ended. Call this after their last frame was received.</summary>
+    public void PeerDisconnected(NodeId peer) => _inputs.AddEvent(new PeerDisconnectedInput(peer));
+
+    /// <summary>Reports that a disconnected peer accepts no new connection. If it is the leader, a failover begins at once.</summary>
+    public void PeerDown(NodeId peer) => _inputs.AddEvent(new PeerDownInput(peer));
+
     /// <summary>Reports that the log writer has finished a request.</summary>
     public void LogCompleted(LogCompletion completion) => _inputs.AddEvent(new LogCompletionInput(completion));
 

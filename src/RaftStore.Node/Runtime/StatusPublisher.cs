@@ -38,7 +38,7 @@ internal sealed class StatusPublisher
         bool isSame = old.AppliedIndex == core.AppliedIndex && old.CommitIndex == core.CommitIndex && old.DurableIndex == core.DurableIndex
             && old.Term == core.Term && old.Role == core.Role && old.Leader == VisibleLeader() && old.FirstIndex == core.FirstIndex
             && old.SnapshotIndex == _snapshots.LatestIndex && old.HasLogSpace == _log.HasSpace && old.DiskShortage == _log.Shortage
-            && old.FreshAsOfMs == FreshAsOfMs()
+            && old.FreshAsOfMs == FreshAsOfMs() && old.IsChangingLeader == IsChangingLeader()
             && old.IsDiskStuck == core.IsDiskStuck
             && old.QuorumRoundTripMs == core.QuorumRoundTripMs && ReferenceEquals(old.LastTransfer, core.LastTransfer)
             && old.SyncLatency == _log.SyncLatencyWindow.Summarize(_context.NowMs) && ReferenceEquals(old.Configuration, core.Configuration)
@@ -69,6 +69,7 @@ internal sealed class StatusPublisher
             Role = core.Role,
             Term = core.Term,
             Leader = VisibleLeader(),
+            IsChangingLeader = IsChangingLeader(),
             CommitIndex = core.CommitIndex,
             AppliedIndex = core.AppliedIndex,
             DurableIndex = core.DurableIndex,
@@ -99,6 +100,8 @@ internal sealed class StatusPublisher
 
     // Do not advertise a new leader until it has applied all entries of earlier terms.
     private NodeId VisibleLeader() => _context.IsLeader && !_context.Core.IsEstablishedLeader ? NodeId.None : _context.Core.Leader;
+
+    private bool IsChangingLeader() => _context.Core.ExpectsLeader && VisibleLeader().IsNone;
 
     private long FreshAsOfMs() => _context.Core.StalenessMs(_context.NowMs) is >= 0 and long staleness ? _context.NowMs - staleness : -1;
 

@@ -24,7 +24,7 @@ internal sealed class Applier
 
     private readonly LoopContext _context;
     private readonly RaftNode _core;
-    private readonly ProposedWrites _writes;
+    private readonly WritePath _writes;
     private readonly Counters _counters;
     private readonly Func<long> _microseconds;
     private CancellationTokenSource _dropped = new();
@@ -46,7 +46,7 @@ internal sealed class Applier
     private EntryId _done;
     private long _doneClusterTimeMs;
 
-    public Applier(NodeInitialState start, LoopContext context, ProposedWrites writes)
+    public Applier(NodeInitialState start, LoopContext context, WritePath writes)
     {
         _context = context;
         _core = context.Core;
@@ -214,9 +214,9 @@ internal sealed class Applier
             if (TryFinishEntry(batch, out KvResult result))
             {
                 _isInEntry = false;
-                EntryId ended = _entries.Current.Id;
+                Entry ended = _entries.Current;
                 _writes.EntryApplied(ended, result);
-                if (ended.Index == batch.LastIndex)
+                if (ended.Id.Index == batch.LastIndex)
                 {
                     return true;
                 }

@@ -14,7 +14,7 @@ internal enum WriteStage : byte
     /// <summary>The write was sent to the leader.</summary>
     Forwarded,
 
-    /// <summary>The leader has applied the write, but this node has not applied it yet.</summary>
+    /// <summary>The result of the forwarded write is known, but this node's readers cannot see the write yet.</summary>
     Committed,
 }
 
@@ -32,13 +32,17 @@ internal sealed class WriteWaiter(WaiterPool<WriteWaiter> pool) : PooledCompleti
     /// <summary>The id that <see cref="Origin"/> assigned to the write.</summary>
     public ulong OriginId { get; set; }
 
+    /// <summary>On the leader: true if the entry must record <see cref="Origin"/> and <see cref="OriginId"/>. On the node that forwarded the write: true
+    /// while the log will tell the outcome.</summary>
+    public bool RecordsOrigin { get; set; }
+
     public WriteStage Stage { get; set; }
 
     /// <summary>The lookup key, which depends on the stage: the entry's index (proposed), the request's id (forwarded), or the index to wait for
     /// (committed).</summary>
     public long Key { get; set; }
 
-    /// <summary>The term of the write's entry. Valid while the write is proposed.</summary>
+    /// <summary>The term of the write's entry. Valid while the write is proposed or forwarded.</summary>
     public long Term { get; set; }
 
     /// <summary>The node to which the write was forwarded. Valid while the write is forwarded.</summary>
@@ -61,6 +65,7 @@ internal sealed class WriteWaiter(WaiterPool<WriteWaiter> pool) : PooledCompleti
         HeldBytes = 0;
         Origin = NodeId.None;
         OriginId = 0;
+        RecordsOrigin = false;
         Stage = WriteStage.Waiting;
         Key = 0;
         Term = 0;

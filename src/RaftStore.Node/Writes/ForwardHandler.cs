@@ -103,6 +103,7 @@ internal sealed class ForwardHandler(LoopContext context, WaiterPool<WriteWaiter
         write.HeldBytes = command.Command.Length;
         write.Origin = request.From;
         write.OriginId = command.Id;
+        write.RecordsOrigin = command.RecordsOrigin;
         write.DeadlineMs = context.NowMs + command.TimeoutMs;
         write.Trace = request.Traces is { } traces && traces.TryGetValue(command.Id, out ActivityContext parent) ? context.ContinueTrace(parent) : null;
         return write;

@@ -7,10 +7,10 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Writes;
 
-/// <summary>Forwards writes to the leader, many per frame, and tracks them until the leader responds. A write is sent again only if the leader refused it, or
-/// if it was certainly not sent. Event loop only.</summary>
+/// <summary>Forwards writes to the leader, many per frame, and tracks them until the leader's response or this node's log tells their outcome. A write is sent
+/// again only if it was certainly not applied. Event loop only.</summary>
 /// <remarks>The caller gets its result once this node has applied the write too, so that a stale read on this node sees the write.</remarks>
-internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> waiting, WriteTracer tracer, WriteFinisher finish)
+internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless, WaiterList<WriteWaiter> waiting, WriteTracer tracer, WriteFinisher finish)
 {
     /// <summary>How many heartbeat intervals to wait for responses from a former leader. If the former leader is connected to the new leader, it responds
     /// within one or two intervals.</summary>
@@ -46,7 +46,7 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
         {
             if (!SendFrame(core.Leader))
             {
-                _retryDelay.Begin(core, context.NowMs);
+                _retryDelay.Begin(core.Leader, core.Term, context.NowMs);
                 return;
             }
         }
@@ -57,7 +57,8 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
         context.Core.LearnCommit(response, response.AppliedIndex);
         foreach (ForwardedResult result in response.Results)
         {
-            if (_pending.Find((long)result.Id) is WriteWaiter write && write.ForwardedTo == response.From)
+            if (_pending.Find((long)result.Id) is WriteWaiter write && write.ForwardedTo == response.From
+                && !(write.RecordsOrigin && result.Outcome == ForwardOutcome.Unknown))
             {
                 if (IsOverdue(write))
                 {
@@ -73,6 +74,42 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
         FinishApplied();
     }
 
+    /// <summary>Takes a write's result from this node's own state machine, unless the leader's response came first.</summary>
+    public void EntryApplied(in Entry entry, in KvResult result)
+    {
+        if (_pending.Find(unchecked((long)entry.Origin.Id)) is not WriteWaiter write || write.Term != entry.Id.Term)
+        {
+            return;
+        }
+
+        write.RecordsOrigin = false;
+        if (context.Divergence is null)
+        {
+            // A quarantined node may compute a wrong result, so it waits for the leader's.
+            _pending.Remove(write);
+            Commit(write, result.LimitTo(KvResult.MaxBytes), entry.Id.Index);
+        }
+    }
+
+    /// <summary>Retries the writes of earlier terms that the log does not contain, because the first entry of <paramref name="term"/> is applied.</summary>
+    public void TermBegan(long term)
+    {
+        foreach (WriteWaiter write in Take(write => write.RecordsOrigin && write.Term < term))
+        {
+            context.Counters.ForwardedWritesRetried++;
+            Retry(write);
+        }
+    }
+
+    /// <summary>Stops relying on the log for the pending writes, because a snapshot may hide their entries.</summary>
+    public void SnapshotInstalled()
+    {
+        for (WriteWaiter? write = _pending.First; write is not null; write = WaiterList<WriteWaiter>.After(write))
+        {
+            write.RecordsOrigin = false;
+        }
+    }
+
     /// <summary>Completes the writes that this node has now applied.</summary>
     public void FinishApplied() => FinishCommitted(context.Core.AppliedIndex);
 
@@ -85,24 +122,27 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
         }
         else if (change.Channel == PeerChannel.Bulk)
         {
-            GiveUp(change.Peer);
+            // The responses are lost with the connection. The writes may have been applied, or may still be applied later.
+            GiveUp(write => write.ForwardedTo == change.Peer && !write.RecordsOrigin);
         }
     }
 
-    // The responses are lost with the connection. The writes may have been applied, or may still be applied later.
-    private void GiveUp(NodeId peer)
-    {
-        for (WriteWaiter? write = _pending.First; write is not null;)
-        {
-            WriteWaiter? next = WaiterList<WriteWaiter>.After(write);
-            if (write.ForwardedTo == peer)
-            {
-                _pending.Remove(write);
-                finish(write, Unknown(RefusalReason.TimedOut));
-            }
+    private void GiveUp(Func<WriteWaiter, bool> isLost) => Take(isLost).ForEach(write => finish(write, Unknown(RefusalReason.TimedOut)));
 
-            write = next;
+    /// <summary>Removes the matching writes from the pending writes, and returns them.</summary>
+    private List<WriteWaiter> Take(Func<WriteWaiter, bool> matches)
+    {
+        List<WriteWaiter> taken = [];
+        for (WriteWaiter? write = _pending.First; write is not null; write = WaiterList<WriteWaiter>.After(write))
+        {
+            if (matches(write))
+            {
+                taken.Add(write);
+            }
         }
+
+        taken.ForEach(_pending.Remove);
+        return taken;
     }
 
     /// <summary>Asks the leader for overdue responses, and stops waiting for responses from former leaders.</summary>
@@ -150,7 +190,8 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
         }
     }
 
-    // A former leader that does not respond is hung or partitioned, so the outcome of its writes is unknown. Fail the writes now instead of at their deadlines.
+    // A former leader that does not respond is hung or partitioned, so only the log can tell the outcome of its writes. If the log cannot, or if
+    // no new leader is in sight, fail the writes now instead of at their deadlines.
     private void GiveUpFormerLeaders()
     {
         if (context.NowMs - _followedSinceMs < (long)LateHeartbeats * context.Options.Raft.HeartbeatIntervalMs)
@@ -158,10 +199,9 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
             return;
         }
 
-        while (_pending.First is WriteWaiter write && _followed != (write.ForwardedTo, write.Term))
+        if (_pending.First is WriteWaiter oldest && _followed != (oldest.ForwardedTo, oldest.Term))
         {
-            _pending.Remove(write);
-            finish(write, Unknown(RefusalReason.TimedOut));
+            GiveUp(write => _followed != (write.ForwardedTo, write.Term) && (!write.RecordsOrigin || (leaderless.HasExpired && !write.WaitsForLeader)));
         }
     }
 
@@ -198,6 +238,7 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
         _frame.Clear();
         _traces.Clear();
         int bytes = 0;
+        bool recordsOrigin = context.Rules >= RulesVersion.V5;
         for (WriteWaiter? write = waiting.First; write is not null; write = WaiterList<WriteWaiter>.After(write))
         {
             int longer = bytes + ForwardCodec.BytesOf(write.Command) + (write.Trace is null ? 0 : ForwardCodec.TraceBytes);
@@ -213,7 +254,7 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
             }
 
             bytes = longer;
-            _frame.Add(new ForwardedCommand(Id: 0, (uint)Math.Clamp(write.DeadlineMs - context.NowMs, 1, int.MaxValue), write.Command));
+            _frame.Add(new ForwardedCommand(Id: 0, (uint)Math.Clamp(write.DeadlineMs - context.NowMs, 1, int.MaxValue), write.Command, recordsOrigin));
         }
 
         ulong firstId = context.Ids.Next(_frame.Count);
@@ -236,6 +277,7 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
             write.ForwardedTo = leader;
             write.ForwardedMs = context.NowMs;
             write.Term = context.Core.Term;
+            write.RecordsOrigin = recordsOrigin;
             _pending.Add((long)firstId + i, write);
         }
 
@@ -249,18 +291,12 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
         switch (result.Outcome)
         {
             case ForwardOutcome.Applied:
-                write.Trace?.Enter(RequestTrace.Apply);
-                write.Stage = WriteStage.Committed;
-                write.Key = appliedIndex;
-                write.Outcome = new WriteOutcome(WriteCertainty.Applied, RefusalReason.None, result.Result);
-                _committed.Add(write);
+                Commit(write, result.Result, appliedIndex);
                 break;
             case ForwardOutcome.NotLeader or ForwardOutcome.ShuttingDown:
                 // The write was certainly not applied. It is retried at once with a new leader, or after a delay with the same leader.
-                _retryDelay.Begin(context.Core, context.NowMs);
-                write.Trace?.Enter(RequestTrace.Queue);
-                write.Stage = WriteStage.Waiting;
-                waiting.Add(write);
+                _retryDelay.Begin(write.ForwardedTo, write.Term, context.NowMs);
+                Retry(write);
                 break;
             case ForwardOutcome.Overloaded:
                 finish(write, new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.Overloaded, default));
@@ -277,6 +313,23 @@ internal sealed class Forwarder(LoopContext context, WaiterList<WriteWaiter> wai
             default:
                 throw new NotSupportedException($"Unknown outcome {result.Outcome}.");
         }
+    }
+
+    private void Commit(WriteWaiter write, in KvResult result, long index)
+    {
+        write.Trace?.Enter(RequestTrace.Apply);
+        write.Stage = WriteStage.Committed;
+        write.Key = index;
+        write.Outcome = new WriteOutcome(WriteCertainty.Applied, RefusalReason.None, result);
+        _committed.Add(write);
+    }
+
+    private void Retry(WriteWaiter write)
+    {
+        write.Trace?.Enter(RequestTrace.Queue);
+        write.Stage = WriteStage.Waiting;
+        write.RecordsOrigin = false;
+        waiting.Add(write);
     }
 
     private static WriteOutcome Unknown(RefusalReason reason) => new(WriteCertainty.Unknown, reason, default);

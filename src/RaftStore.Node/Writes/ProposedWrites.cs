@@ -40,6 +40,19 @@ internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> re
         }
     }
 
+    /// <summary>Ends the writes of earlier terms, because the first entry of <paramref name="term"/> is applied. Their entries can no longer commit, even if
+    /// the log has not reached their indexes.</summary>
+    public void TermBegan(long term)
+    {
+        while (_inLog.First is WriteWaiter write && write.Term < term)
+        {
+            _inLog.Remove(write);
+            write.Stage = WriteStage.Applied;
+            write.Outcome = new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.NoLeader, default);
+            _applied.Add(write);
+        }
+    }
+
     /// <summary>Completes the applied writes, which readers can now see.</summary>
     public void StatePublished()
     {

@@ -32,7 +32,7 @@ internal sealed class WriteAdmission(LoopContext context, LogState log)
             return RefusalReason.LowOnMemory;
         }
 
-        long bytes = write.Command.Length + EntryBatch.EntryHeaderBytes;
+        long bytes = write.Command.Length + EntryBatch.EntryHeaderBytes + (write.RecordsOrigin ? EntryOrigin.LengthBytes : 0);
         if (bytes > _bytesLeft && (context.Core.UnappliedBytes > 0 || !log.IsIdle || !_isFirst))
         {
             return RefusalReason.Overloaded;

@@ -14,6 +14,7 @@ internal sealed class WritePath : LoopComponent
     private readonly ForwardResponder _responder;
     private readonly ForwardHandler _forwardHandler;
     private readonly Forwarder _forwarder;
+    private readonly ProposedWrites _proposed;
     private readonly CommitTimer? _commitTimer;
     private readonly WriteTracer _tracer;
 
@@ -22,6 +23,8 @@ internal sealed class WritePath : LoopComponent
     private int _waitingForwarded;
     private readonly List<WriteWaiter> _candidates = [];
     private ReadOnlyMemory<byte>[] _payloads = new ReadOnlyMemory<byte>[64];
+    private EntryOrigin[] _origins = new EntryOrigin[64];
+    private long _appliedTerm;
 
     public WritePath(LoopContext context, LogState log, LeaderlessTimer leaderless, PeerRpc rpc, WaiterPool<WriteWaiter> pool, Func<long> microseconds)
     {
@@ -31,16 +34,13 @@ internal sealed class WritePath : LoopComponent
         _responder = new ForwardResponder(context);
         _forwardHandler = new ForwardHandler(context, pool, _responder, AddForwarded);
         _tracer = new WriteTracer(context, rpc);
-        _forwarder = new Forwarder(context, _waiting, _tracer, Finish);
+        _forwarder = new Forwarder(context, leaderless, _waiting, _tracer, Finish);
         _commitTimer = context.Options.Observer is { } observer ? new CommitTimer(context.Core, observer, microseconds) : null;
-        Proposed = new ProposedWrites(context, Retry, Finish);
+        _proposed = new ProposedWrites(context, Retry, Finish);
     }
 
-    /// <summary>The writes that are in this node's log.</summary>
-    public ProposedWrites Proposed { get; }
-
     /// <summary>Unfinished writes, whether waiting, in the log, or forwarded to the leader.</summary>
-    public int Count => _waiting.Count + Proposed.Count + _forwarder.Count;
+    public int Count => _waiting.Count + _proposed.Count + _forwarder.Count;
 
     /// <summary>The number of senders whose forwarded writes are remembered for deduplication.</summary>
     public int RememberedSenders => _forwardHandler.RememberedSenders;
@@ -128,7 +128,7 @@ internal sealed class WritePath : LoopComponent
                 Finish(write, WriteCertainty.NotApplied, RefusalReason.NoLeader);
                 break;
             case WriteStage.Proposed:
-                Proposed.Expired(write);
+                _proposed.Expired(write);
                 break;
             case WriteStage.Forwarded or WriteStage.Committed:
                 _forwarder.Remove(write);
@@ -149,6 +149,34 @@ internal sealed class WritePath : LoopComponent
         }
     }
 
+    /// <summary>Passes an entry's result to the write that waits for it. Call this for every entry, in order.</summary>
+    public void EntryApplied(in Entry entry, in KvResult result)
+    {
+        if (entry.Id.Term > _appliedTerm)
+        {
+            // Terms never decrease within a log. So a write of an earlier term that has not been applied by now never will be.
+            _appliedTerm = entry.Id.Term;
+            _proposed.TermBegan(_appliedTerm);
+            _forwarder.TermBegan(_appliedTerm);
+        }
+
+        _proposed.EntryApplied(entry.Id, result);
+        if (entry.Origin.Node == _context.Self)
+        {
+            _forwarder.EntryApplied(entry, result);
+        }
+    }
+
+    /// <inheritdoc cref="ProposedWrites.StatePublished"/>
+    public void StatePublished() => _proposed.StatePublished();
+
+    /// <summary>Handles a snapshot that replaces the entries up to <paramref name="index"/>, which this node will never apply itself.</summary>
+    public void SnapshotInstalled(long index)
+    {
+        _proposed.SnapshotInstalled(index);
+        _forwarder.SnapshotInstalled();
+    }
+
     public override void Applied() => _forwarder.FinishApplied();
 
     /// <summary>Sends other members the responses from this iteration.</summary>
@@ -156,7 +184,7 @@ internal sealed class WritePath : LoopComponent
 
     public override void Stop()
     {
-        Proposed.Stop();
+        _proposed.Stop();
         while (_waiting.First is WriteWaiter write)
         {
             Refuse(write, RefusalReason.ShuttingDown);
@@ -177,17 +205,20 @@ internal sealed class WritePath : LoopComponent
         if (_payloads.Length < _candidates.Count)
         {
             _payloads = new ReadOnlyMemory<byte>[Math.Max(_candidates.Count, _payloads.Length * 2)];
+            _origins = new EntryOrigin[_payloads.Length];
         }
 
         for (int i = 0; i < _candidates.Count; i++)
         {
-            _payloads[i] = _candidates[i].Command;
+            WriteWaiter write = _candidates[i];
+            _payloads[i] = write.Command;
+            _origins[i] = write.RecordsOrigin ? new EntryOrigin(write.Origin, write.OriginId) : default;
         }
 
         for (int first = 0; first < _candidates.Count;)
         {
             int count = CountForOneProposal(first);
-            ProposeResult result = _context.Core.Propose(_payloads.AsSpan(first, count));
+            ProposeResult result = _context.Core.Propose(_payloads.AsSpan(first, count), _origins.AsSpan(first, count));
             if (result.Status == ProposeStatus.Appended)
             {
                 _commitTimer?.Proposed(new EntryId(result.FirstIndex + count - 1, result.Term));
@@ -279,7 +310,7 @@ internal sealed class WritePath : LoopComponent
                 _context.Counters.ForwardedWritesServed += write.IsLocal ? 0 : 1;
                 _context.ReleaseBytes(write);
                 write.Term = result.Term;
-                Proposed.Add(result.FirstIndex + index, write);
+                _proposed.Add(result.FirstIndex + index, write);
                 if (write.Trace is { } trace)
                 {
                     _tracer.Proposed(trace, new EntryId(result.FirstIndex + index, result.Term));

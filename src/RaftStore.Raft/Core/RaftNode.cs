@@ -13,6 +13,7 @@ public sealed partial class RaftNode
     private readonly CoreState _state;
     private readonly TermGuard _termGuard;
     private Role _role;
+    private long _successorDueMs = long.MinValue;
 
     /// <summary>Starts as a follower in the term that was read from disk.</summary>
     /// <exception cref="ArgumentException">An option is out of range.</exception>
@@ -65,7 +66,8 @@ public sealed partial class RaftNode
                 _state.RoundTrips.Step(response);
                 return;
             case PreVoteRequest request:
-                VoteRules.Respond(request, _state, mayGrant: !_role.IsInContactWithLeader && _termGuard.IsPlausible(request, _role));
+                bool mayGrant = !_role.IsInContactWithLeader && _termGuard.IsPlausible(request, _role);
+                Become(_role.PreVoted(request.From, VoteRules.Respond(request, _state, mayGrant && !_role.Outranks(request))));
                 return;
             case VoteRequest { IsTransfer: false } request when request.Term > Term && _role.IsInContactWithLeader:
                 // Thesis §4.2.3: a candidate that cannot reach a working leader must not change this node's term or get its vote.
@@ -101,8 +103,9 @@ public sealed partial class RaftNode
 
     /// <summary>Appends commands to the log if this node is the leader. Either all commands are appended, or none. They are grouped into batches of at most
     /// <see cref="EntryBatch.SealBytes"/>. The payloads are copied.</summary>
+    /// <param name="origins">The origin to record for each command, or empty.</param>
     /// <exception cref="ArgumentException">There is no command, or one is too large for a batch.</exception>
-    public ProposeResult Propose(ReadOnlySpan<ReadOnlyMemory<byte>> commands)
+    public ProposeResult Propose(ReadOnlySpan<ReadOnlyMemory<byte>> commands, ReadOnlySpan<EntryOrigin> origins = default)
     {
         if (commands.IsEmpty)
         {
@@ -110,17 +113,18 @@ public sealed partial class RaftNode
         }
 
         long lengthBytes = EntryBatch.HeaderBytes;
-        foreach (ReadOnlyMemory<byte> command in commands)
+        for (int i = 0; i < commands.Length; i++)
         {
-            if (command.Length > EntryBatch.MaxLengthBytes - EntryBatch.HeaderBytes - EntryBatch.EntryHeaderBytes)
+            int payloadBytes = EntryBatch.OriginBytes(origins, i) + commands[i].Length;
+            if (payloadBytes > EntryBatch.MaxLengthBytes - EntryBatch.HeaderBytes - EntryBatch.EntryHeaderBytes)
             {
-                throw new ArgumentException($"A command of {command.Length} bytes is too large for a batch.", nameof(commands));
+                throw new ArgumentException($"A command of {payloadBytes} bytes is too large for a batch.", nameof(commands));
             }
 
-            lengthBytes += EntryBatch.EntryHeaderBytes + command.Length;
+            lengthBytes += EntryBatch.EntryHeaderBytes + payloadBytes;
         }
 
-        return _role.Propose(commands, lengthBytes);
+        return _role.Propose(commands, origins, lengthBytes);
     }
 
     /// <summary>Changes the members, if this node leads. A change of voters uses a joint configuration. Once that configuration is committed, the leader
@@ -199,6 +203,19 @@ public sealed partial class RaftNode
         {
             _role.PeerUnreachable(peer);
         }
+    }
+
+    /// <summary>Call this when all connections from a peer have ended, after their last message.</summary>
+    public void PeerDisconnected(NodeId peer) => Become(_role.PeerDisconnected(peer));
+
+    /// <summary>Call this after <see cref="PeerDisconnected"/> if the peer also accepts no new connection. If the peer is the leader, this node starts a
+    /// pre-vote without waiting for its election timeout. A false report is safe, and voters that still hear from the leader refuse the pre-vote.</summary>
+    /// <returns>True if this node has given up its leader.</returns>
+    public bool PeerDown(NodeId peer)
+    {
+        Role before = _role;
+        Become(_role.PeerDown(peer));
+        return _role != before;
     }
 
     /// <summary>Call this when the state machine is corrupt but the log is intact. The node keeps voting and replicating, but does not lead.</summary>
@@ -314,7 +331,7 @@ public sealed partial class RaftNode
             _state.Election.Reset();
         }
 
-        _role.Leave();
+        LeaveRole();
         _state.RaiseTerm(term);
         _role = new Follower(_state);
         _role.Enter();
@@ -324,9 +341,19 @@ public sealed partial class RaftNode
     {
         if (next != _role)
         {
-            _role.Leave();
+            LeaveRole();
             _role = next;
             _role.Enter();
         }
+    }
+
+    private void LeaveRole()
+    {
+        if (_role.IsInContactWithLeader)
+        {
+            _successorDueMs = _state.NowMs + _state.Options.MinElectionTimeoutMs;
+        }
+
+        _role.Leave();
     }
 }

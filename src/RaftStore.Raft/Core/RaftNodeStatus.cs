@@ -23,6 +23,10 @@ public sealed partial class RaftNode
     /// <summary>True if a message from <see cref="Leader"/> arrived within the minimum election timeout, or if this node leads and has a quorum.</summary>
     public bool IsInContactWithLeader => _role.IsInContactWithLeader;
 
+    /// <summary>True for a minimum election timeout after a failover or a leadership transfer began. A leader is then expected at any moment. False if the
+    /// leader was lost by a timeout.</summary>
+    public bool ExpectsLeader => _state.NowMs < _successorDueMs;
+
     /// <summary>True if this node leads and has applied its term's no-op.</summary>
     public bool IsEstablishedLeader => _role is Leader { IsEstablished: true };
 

@@ -16,9 +16,21 @@ public enum EntryKind : byte
     Configuration = 2,
 }
 
-/// <summary>One entry in a batch; the span points into the batch's bytes.</summary>
-public readonly ref struct Entry(EntryId id, EntryKind kind, ReadOnlySpan<byte> payload)
+/// <summary>Identifies a command that another member forwarded to the leader, so that this member can find its command in the log.</summary>
+/// <param name="Node">The member; none if the entry records no origin.</param>
+/// <param name="Id">That member's id for the command.</param>
+public readonly record struct EntryOrigin(NodeId Node, ulong Id)
 {
+    /// <summary>The bytes that an origin adds to its entry.</summary>
+    public const int LengthBytes = sizeof(uint) + sizeof(ulong);
+}
+
+/// <summary>One entry in a batch; the span points into the batch's bytes.</summary>
+public readonly ref struct Entry(EntryId id, EntryKind kind, ReadOnlySpan<byte> payload, EntryOrigin origin = default)
+{
+    /// <summary>Who forwarded the command; the default value if that is not recorded.</summary>
+    public EntryOrigin Origin { get; } = origin;
+
     /// <summary>The entry's index and term.</summary>
     public EntryId Id { get; } = id;
 
@@ -45,6 +57,7 @@ public readonly ref struct Entry(EntryId id, EntryKind kind, ReadOnlySpan<byte> 
 /// 32  i64  cluster time in milliseconds, at least 0
 /// 40  the entries, each:  u32 payload length | u8 kind | payload
 /// </code>
+/// Kind 3 is a command with an <see cref="EntryOrigin"/>. Its payload is: u32 node id, at least 1 | u64 id | the command.
 /// </remarks>
 public sealed class EntryBatch
 {
@@ -63,6 +76,9 @@ public sealed class EntryBatch
     public const int SealBytes = 256 << 10;
 
     private const ushort Format = 1;
+
+    /// <summary>Exists only in the bytes. Readers see an <see cref="EntryKind.Command"/>.</summary>
+    private const EntryKind CommandWithOrigin = (EntryKind)3;
 
     private EntryBatch(ReadOnlyMemory<byte> bytes)
     {
@@ -97,7 +113,7 @@ public sealed class EntryBatch
     public long LastIndex => FirstIndex + Count - 1;
 
     /// <summary>The kind of the first entry. A configuration is always the only entry in its batch.</summary>
-    public EntryKind Kind => (EntryKind)Bytes.Span[HeaderBytes + sizeof(uint)];
+    public EntryKind Kind => (EntryKind)Bytes.Span[HeaderBytes + sizeof(uint)] is not CommandWithOrigin and var kind ? kind : EntryKind.Command;
 
     /// <summary>The index and term of the last entry.</summary>
     public EntryId Last => new(LastIndex, Term);
@@ -114,14 +130,17 @@ public sealed class EntryBatch
     /// <param name="kind">The kind of every entry.</param>
     /// <param name="payloads">The payloads; at least one.</param>
     /// <param name="maxBytes">The maximum batch size. The batch takes as many payloads as fit, but at least one; see <see cref="Count"/>.</param>
-    public static EntryBatch Seal(EntryId first, long clusterTimeMs, EntryKind kind, ReadOnlySpan<ReadOnlyMemory<byte>> payloads, int maxBytes = int.MaxValue)
+    /// <param name="origins">For commands: the origin of each payload, or empty.</param>
+    public static EntryBatch Seal(
+        EntryId first, long clusterTimeMs, EntryKind kind, ReadOnlySpan<ReadOnlyMemory<byte>> payloads, int maxBytes = int.MaxValue,
+        ReadOnlySpan<EntryOrigin> origins = default)
     {
         Invariant.Check(payloads.Length > 0 && first.Index > 0 && first.Term > 0, $"a batch cannot have {payloads.Length} entries at {first}");
         int length = HeaderBytes;
         int count = 0;
-        while (count < payloads.Length && (count == 0 || length + EntryHeaderBytes + payloads[count].Length <= maxBytes))
+        while (count < payloads.Length && (count == 0 || length + EntryHeaderBytes + OriginBytes(origins, count) + payloads[count].Length <= maxBytes))
         {
-            length += EntryHeaderBytes + payloads[count].Length;
+            length += EntryHeaderBytes + OriginBytes(origins, count) + payloads[count].Length;
             count++;
         }
 
@@ -136,17 +155,29 @@ public sealed class EntryBatch
         BinaryPrimitives.WriteInt64LittleEndian(header[24..], first.Term);
         BinaryPrimitives.WriteInt64LittleEndian(header[32..], clusterTimeMs);
         Span<byte> rest = header[HeaderBytes..];
-        foreach (ReadOnlyMemory<byte> payload in payloads[..count])
+        for (int i = 0; i < count; i++)
         {
-            BinaryPrimitives.WriteUInt32LittleEndian(rest, (uint)payload.Length);
-            rest[4] = (byte)kind;
-            payload.Span.CopyTo(rest[EntryHeaderBytes..]);
-            rest = rest[(EntryHeaderBytes + payload.Length)..];
+            ReadOnlySpan<byte> payload = payloads[i].Span;
+            int originBytes = OriginBytes(origins, i);
+            BinaryPrimitives.WriteUInt32LittleEndian(rest, (uint)(originBytes + payload.Length));
+            rest[4] = (byte)(originBytes == 0 ? kind : CommandWithOrigin);
+            if (originBytes > 0)
+            {
+                BinaryPrimitives.WriteUInt32LittleEndian(rest[EntryHeaderBytes..], origins[i].Node.Value);
+                BinaryPrimitives.WriteUInt64LittleEndian(rest[(EntryHeaderBytes + sizeof(uint))..], origins[i].Id);
+            }
+
+            payload.CopyTo(rest[(EntryHeaderBytes + originBytes)..]);
+            rest = rest[(EntryHeaderBytes + originBytes + payload.Length)..];
         }
 
         BinaryPrimitives.WriteUInt32LittleEndian(header, Crc32C.Compute(header[4..]));
         return new EntryBatch(bytes);
     }
+
+    /// <summary>The bytes that the origin at a position adds to its entry; 0 if there is none.</summary>
+    internal static int OriginBytes(ReadOnlySpan<EntryOrigin> origins, int position)
+        => origins.IsEmpty || origins[position].Node.IsNone ? 0 : EntryOrigin.LengthBytes;
 
     /// <summary>Reads a batch's length from its first eight bytes. Returns -1 if the bytes are invalid.</summary>
     public static int PeekLengthBytes(ReadOnlySpan<byte> start)
@@ -252,6 +283,8 @@ public sealed class EntryBatch
         EntryKind.Configuration when count > 1 => "is a configuration, which must be alone in its batch",
         EntryKind.Configuration when ConfigurationCodec.TryDecode(payload) is null => "holds a configuration that this version cannot read",
         EntryKind.Configuration => null,
+        CommandWithOrigin when payload.Length < EntryOrigin.LengthBytes || BinaryPrimitives.ReadUInt32LittleEndian(payload) == 0 => "has no valid origin",
+        CommandWithOrigin => null,
         _ => $"has kind {(byte)kind}, which this version does not know",
     };
 
@@ -276,7 +309,15 @@ public sealed class EntryBatch
             get
             {
                 ReadOnlySpan<byte> bytes = _batch.Bytes.Span[_offset.._nextOffset];
-                return new Entry(new EntryId(_index, _batch.Term), (EntryKind)bytes[4], bytes[EntryHeaderBytes..]);
+                EntryId id = new(_index, _batch.Term);
+                ReadOnlySpan<byte> payload = bytes[EntryHeaderBytes..];
+                if ((EntryKind)bytes[4] != CommandWithOrigin)
+                {
+                    return new Entry(id, (EntryKind)bytes[4], payload);
+                }
+
+                EntryOrigin origin = new(new NodeId(BinaryPrimitives.ReadUInt32LittleEndian(payload)), BinaryPrimitives.ReadUInt64LittleEndian(payload[4..]));
+                return new Entry(id, EntryKind.Command, payload[EntryOrigin.LengthBytes..], origin);
             }
         }
 

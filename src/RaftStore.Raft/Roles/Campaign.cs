@@ -27,10 +27,16 @@ internal sealed class Campaign
         _nextRequestMs = _state.NowMs + _state.Options.HeartbeatIntervalMs;
         foreach (NodeId voter in _state.Configuration.AllVoterIds)
         {
-            if (voter != _state.Id && !Tally.HasResponded(voter))
-            {
-                _state.Output.Send(_request(voter));
-            }
+            Request(voter);
+        }
+    }
+
+    /// <summary>Sends the request to one voter, unless it has responded.</summary>
+    public void Request(NodeId voter)
+    {
+        if (voter != _state.Id && !Tally.HasResponded(voter))
+        {
+            _state.Output.Send(_request(voter));
         }
     }
 

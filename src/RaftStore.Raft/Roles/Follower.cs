@@ -30,6 +30,9 @@ internal sealed class Follower(CoreState state) : Role(state)
 
     public override int ReadsWaiting => _reads.Count;
 
+    /// <summary>Returns a follower that trusts its former leader again, until the election timeout.</summary>
+    public static Follower Resume(CoreState state, NodeId leader) => new(state) { _leader = leader, _leaderContactMs = state.LeaderSeenMs };
+
     public override void Leave() => _reads.FailAll();
 
     /// <summary>Records that a message arrived from the leader of this term.</summary>
@@ -93,6 +96,19 @@ internal sealed class Follower(CoreState state) : Role(state)
     }
 
     public override void ReadIndex(ReadId id) => _reads.Request(id, _leader);
+
+    public override Role PeerDown(NodeId peer)
+    {
+        if (peer != _leader || !State.Evidence.IsConclusive(peer))
+        {
+            return this;
+        }
+
+        // A node that should not lead only forgets the leader, so that it grants pre-votes and holds its requests for the next leader.
+        State.Evidence.Accuse(peer);
+        bool campaigns = State.IsVoter && State.MayCampaign && State.Capacity.IsEnough && !State.IsDiskStuck;
+        return campaigns ? new FailoverPreCandidate(State, peer) : new Follower(State);
+    }
 
     /// <summary>Called when a snapshot has replaced the log. The snapshot's entries are committed, so the leader has them too.</summary>
     public void Installed(SnapshotMetadata snapshot, bool wasReset)

@@ -198,7 +198,7 @@ internal sealed class Leader : Role
         _transfer.Advance();
     }
 
-    public override ProposeResult Propose(ReadOnlySpan<ReadOnlyMemory<byte>> commands, long lengthBytes)
+    public override ProposeResult Propose(ReadOnlySpan<ReadOnlyMemory<byte>> commands, ReadOnlySpan<EntryOrigin> origins, long lengthBytes)
     {
         if (!_transfer.Target.IsNone)
         {
@@ -215,9 +215,10 @@ internal sealed class Leader : Role
         while (!commands.IsEmpty)
         {
             EntryId first = new(State.Log.Last.Index + 1, State.Term);
-            EntryBatch batch = EntryBatch.Seal(first, ClusterTimeMs, EntryKind.Command, commands, EntryBatch.SealBytes);
+            EntryBatch batch = EntryBatch.Seal(first, ClusterTimeMs, EntryKind.Command, commands, EntryBatch.SealBytes, origins);
             State.Append(batch);
             commands = commands[batch.Count..];
+            origins = origins.IsEmpty ? origins : origins[batch.Count..];
         }
 
         return new ProposeResult(ProposeStatus.Appended, firstIndex, State.Term);

@@ -1,3 +1,4 @@
+using RaftStore.Raft.Log;
 using RaftStore.Raft.Membership;
 using RaftStore.Raft.Protocol;
 using RaftStore.Raft.State;
@@ -52,7 +53,8 @@ internal abstract class Role(CoreState state)
     {
     }
 
-    public virtual ProposeResult Propose(ReadOnlySpan<ReadOnlyMemory<byte>> commands, long lengthBytes) => new(ProposeStatus.NotLeader, 0, 0);
+    public virtual ProposeResult Propose(ReadOnlySpan<ReadOnlyMemory<byte>> commands, ReadOnlySpan<EntryOrigin> origins, long lengthBytes)
+        => new(ProposeStatus.NotLeader, 0, 0);
 
     public virtual void ReadIndex(ReadId id) => State.Output.Pending.FailedReads.Add(new FailedRead(id));
 
@@ -60,6 +62,23 @@ internal abstract class Role(CoreState state)
     public virtual void PeerUnreachable(NodeId peer)
     {
     }
+
+    /// <summary>Called when all connections from a peer have ended. After a failover has begun, this may show that the evidence was misleading.</summary>
+    public Role PeerDisconnected(NodeId peer)
+    {
+        State.Evidence.Disconnected(peer);
+        NodeId suspect = State.Evidence.Suspect;
+        return LeaderId.IsNone && !suspect.IsNone && !State.Evidence.IsConclusive(suspect) ? Follower.Resume(State, suspect) : this;
+    }
+
+    /// <summary>Called when a peer's connections have ended, and the peer accepts no new connection.</summary>
+    public virtual Role PeerDown(NodeId peer) => this;
+
+    /// <summary>True if this node refuses a pre-vote because it is itself the better candidate.</summary>
+    public virtual bool Outranks(PreVoteRequest rival) => false;
+
+    /// <summary>Called after this node has responded to a pre-vote.</summary>
+    public virtual Role PreVoted(NodeId rival, bool granted) => this;
 
     public virtual MembershipResult ChangeMembership(MembershipChange change) => new(MembershipStatus.NotLeader, NodeId.None, 0, 0);
 

@@ -9,12 +9,14 @@ internal static class VoteRules
     /// <summary>Responds to a pre-vote (thesis §9.6). It changes no state. In particular, it does not update the time of the last contact with a
     /// leader.</summary>
     /// <param name="mayGrant">False if a real vote request would be rejected: there is a leader, or the candidate's term is not acceptable.</param>
-    public static void Respond(PreVoteRequest request, CoreState state, bool mayGrant)
+    /// <returns>True if the pre-vote was granted.</returns>
+    public static bool Respond(PreVoteRequest request, CoreState state, bool mayGrant)
     {
         bool couldVote = request.Term > state.Term
             || (request.Term == state.Term && (state.HardState.VotedFor.IsNone || state.HardState.VotedFor == request.From));
         bool granted = couldVote && mayGrant && request.LastLog.IsAtLeastAsUpToDateAs(state.Log.Last);
         state.Output.Send(new PreVoteResponse(state.Id, request.From, granted ? request.Term : state.Term, granted));
+        return granted;
     }
 
     /// <summary>Responds to a RequestVote of the current term (Figure 2, RequestVote, receiver).</summary>

@@ -64,6 +64,8 @@ internal sealed class ServerMetrics(
     {
         Member("raftstore_raft_campaigns_total", "Elections that this node started.", () => node.Counters.Campaigns);
         Member("raftstore_raft_leader_changes_total", "How often the known leader changed, or was lost.", () => node.Counters.LeaderChanges);
+        Member("raftstore_raft_leader_failures_total", "How often the node gave up its leader because of closed and refused connections.",
+            () => node.Counters.LeaderFailures);
         Member("raftstore_raft_leaders_seen_total", "How often the node found a new leader.", () => node.Counters.LeadersSeen);
         Member("raftstore_raft_transfers_total", "Leadership transfers that this node started, by `reason`: transfer, no-capacity, slow-links or priority.",
             "reason", () => TransferAttempt.Reasons.Select(
@@ -77,6 +79,8 @@ internal sealed class ServerMetrics(
         Member("raftstore_reads_confirmed_total", "Linearizable reads confirmed.", () => node.Counters.ConfirmedReads);
         Member("raftstore_read_rounds_total", "ReadIndex rounds. One round serves every read that waits.", () => node.Counters.ReadRounds);
         Member("raftstore_writes_forwarded_total", "Writes forwarded to the leader.", () => node.Counters.ForwardedWrites);
+        Member("raftstore_writes_retried_total", "Forwarded writes retried because the log showed that their leader never committed them.",
+            () => node.Counters.ForwardedWritesRetried);
         Member("raftstore_writes_served_for_peers_total", "Writes proposed for other members.", () => node.Counters.ForwardedWritesServed);
         Member("raftstore_writes_refused_total", "Writes rejected because a queue, a table, memory or the disk was full.", () => node.Counters.RefusedWrites);
         Member("raftstore_writes_timed_out_total", "Writes that timed out.", () => node.Counters.TimedOutWrites);

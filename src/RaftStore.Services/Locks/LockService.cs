@@ -38,7 +38,7 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
         return !MayTakeLock(call.Caller, name) ? (0, permissions.Check(call) ?? Authorizer.Refuse(isAuthenticated: true))
             : token > 0 ? (token, null)
             : host.Stopping.IsCancellationRequested ? (0, OutcomeMapper.ShuttingDown())
-            : (0, host.StartedReplica.Status.Leader.IsNone ? OutcomeMapper.OfRead(RefusalReason.NoLeader) : null);
+            : (0, host.StartedReplica.Status.IsLeaderless ? OutcomeMapper.OfRead(RefusalReason.NoLeader) : null);
     }
 
     /// <summary>Acquires a lock.</summary>

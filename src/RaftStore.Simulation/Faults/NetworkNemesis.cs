@@ -33,6 +33,7 @@ internal sealed class NetworkNemesis
         Add(LinkFaultKinds.HalfOpen, HalfOpen);
         Add(LinkFaultKinds.Narrow, Narrow);
         Add(LinkFaultKinds.Reconnect, Reconnect);
+        Add(LinkFaultKinds.Reconnect, world.Evidence.Mislead);
     }
 
     /// <summary>Causes one of the run's link faults, or repairs the network.</summary>

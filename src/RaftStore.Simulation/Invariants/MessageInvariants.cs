@@ -8,6 +8,7 @@ internal sealed class MessageInvariants(ClusterInvariants invariants)
 {
     private readonly Dictionary<(NodeId Voter, long Term), NodeId> _votes = [];
     private readonly Dictionary<NodeId, long> _termSpoken = [];
+    private readonly HashSet<(NodeId Candidate, long Term)> _preVotes = [];
 
     public void Sent(SimulatedMachine sender, Message message)
     {
@@ -17,6 +18,10 @@ internal sealed class MessageInvariants(ClusterInvariants invariants)
                 // A candidate requests votes only after its own vote is durable.
                 Voted(sender, request.Term, sender.Id);
                 Spoke(sender, request.Term);
+
+                // Neither a timeout nor evidence of the leader's death lets a node raise the term on its own.
+                SimAssert.That(request.IsTransfer || _preVotes.Contains((sender.Id, request.Term)),
+                    $"{sender.Id} campaigns in term {request.Term} without a pre-vote from another voter");
                 break;
             case VoteResponse { VoteGranted: true } response:
                 Voted(sender, response.Term, response.To);
@@ -30,6 +35,7 @@ internal sealed class MessageInvariants(ClusterInvariants invariants)
                 invariants.Coverage.Hit("vote denied");
                 break;
             case PreVoteResponse { VoteGranted: true } response:
+                _preVotes.Add((response.To, response.Term));
                 NotForRemoved(sender, response.To);
                 break;
             case PreVoteResponse { VoteGranted: false } response:

@@ -168,6 +168,7 @@ internal sealed class SimulatedMachine : IPeerTransport
     {
         End();
         Disk.ProcessKilled();
+        _world.Evidence.ProcessEnded(Id);
         _world.Trace.Print($"{Id} stops: {why}");
     }
 

@@ -21,6 +21,7 @@ internal abstract class SimulatedWorld
         Events = new EventHeap(seed);
         Trace = new Trace(Events, listener);
         Network = new SimulatedNetwork(Events, new RandomStream(seed, "network"), Deliver) { Faults = profile.Network };
+        Evidence = new EvidenceReporter(this);
     }
 
     public ulong Seed { get; }
@@ -32,6 +33,8 @@ internal abstract class SimulatedWorld
     public Trace Trace { get; }
 
     public SimulatedNetwork Network { get; }
+
+    public EvidenceReporter Evidence { get; }
 
     public CoverageCounters Coverage { get; } = new();
 

@@ -14,14 +14,14 @@ internal static class CheckCommand
         var duration = Option("--duration", "DURATION", "30s", "How long the clients run.");
         var chaos = new Option<string?>("--chaos")
         {
-            Description = "Faults to inject: kill, pause, partition, oneway, delay, stall. The last four need nodes with --enable-fault-injection.",
+            Description = "Faults to inject: kill, failover, pause, partition, oneway, delay, stall, reset. The last five need --enable-fault-injection.",
             HelpName = "FAULT,…",
         };
         var script = Option(
             "--cluster-script",
             "FILE",
             DefaultScript,
-            "The script that kill and pause use. It is called with kill, start, pause or resume, and a node's name.");
+            "The script that kill, failover and pause use. It is called with kill, start, pause or resume, and a node's name.");
         var seed = new Option<int?>("--seed") { Description = "The seed for the random choices. Default: a new one each time.", HelpName = "N" };
         var clients = Option("--clients", "N", 64, "Number of clients. Each has one request at a time.");
         var keys = Option("--keys", "N", 10, "Number of keys that are written repeatedly.");
@@ -140,7 +140,9 @@ internal static class CheckCommand
                 "oneway" => FaultKind.OneWay,
                 "delay" => FaultKind.Delay,
                 "stall" => FaultKind.Stall,
-                _ => throw new UsageException($"--chaos '{part}' is not one of kill, pause, partition, oneway, delay, stall"),
+                "failover" => FaultKind.Failover,
+                "reset" => FaultKind.Reset,
+                _ => throw new UsageException($"--chaos '{part}' is not one of kill, pause, partition, oneway, delay, stall, failover, reset"),
             });
         }
 
@@ -163,7 +165,7 @@ internal static class CheckCommand
             }
         }
 
-        throw new UsageException($"--cluster-script '{path}' does not exist; --chaos kill and pause need it");
+        throw new UsageException($"--cluster-script '{path}' does not exist; --chaos kill, failover and pause need it");
     }
 
     /// <summary>Checks that the report can be written, so that a bad path fails before the run starts.</summary>

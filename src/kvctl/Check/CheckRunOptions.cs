@@ -23,6 +23,12 @@ internal enum FaultKind
 
     /// <summary>Writes to a node's log are delayed.</summary>
     Stall,
+
+    /// <summary>The leader is killed and started again.</summary>
+    Failover,
+
+    /// <summary>The connections between two nodes are closed again and again.</summary>
+    Reset,
 }
 
 /// <summary>The options of a check.</summary>
@@ -76,10 +82,10 @@ internal sealed record CheckRunOptions
     public required string CommandLine { get; init; }
 
     /// <summary>Whether the nodes need --enable-fault-injection.</summary>
-    public bool NeedsFaultInjection => Faults.Any(fault => fault is not (FaultKind.Kill or FaultKind.Pause));
+    public bool NeedsFaultInjection => Faults.Any(fault => fault is not (FaultKind.Kill or FaultKind.Failover or FaultKind.Pause));
 
     /// <summary>Whether the faults need the script that kills and pauses nodes.</summary>
-    public bool NeedsScript => Faults.Any(fault => fault is FaultKind.Kill or FaultKind.Pause);
+    public bool NeedsScript => Faults.Any(fault => fault is FaultKind.Kill or FaultKind.Failover or FaultKind.Pause);
 }
 
 /// <summary>A node that receives requests.</summary>

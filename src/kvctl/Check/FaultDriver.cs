@@ -14,6 +14,9 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
     /// <summary>How long the check keeps trying to heal a fault.</summary>
     private static readonly TimeSpan HealTimeout = TimeSpan.FromSeconds(30);
 
+    /// <summary>The time between two resets of a link. It is long enough for the nodes to reconnect and send requests.</summary>
+    private static readonly TimeSpan ResetInterval = TimeSpan.FromMilliseconds(250);
+
     private readonly CancellationTokenSource _aborted = new();
     private readonly Random _random = new(options.Seed);
     private readonly List<FaultSpan> _spans = [];
@@ -82,28 +85,26 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
 
     private async Task DoAsync(FaultKind kind, CancellationToken stop)
     {
-        NodeConnection[] shuffled = [.. nodes];
-        _random.Shuffle(shuffled);
-        int minority = Math.Max(1, (nodes.Count(node => !node.Node.IsLearner) - 1) / 2);
-        NodeConnection[] victims = shuffled[..(1 + _random.Next(minority))];
-        NodeConnection[] others = shuffled[victims.Length..];
+        (NodeConnection[] victims, NodeConnection[] others) = DrawVictims(kind);
         string what = kind switch
         {
             FaultKind.Partition => $"{Names(victims)} | {Names(others)}",
             FaultKind.OneWay => $"{Names(victims)} → {Names(others)}",
+            FaultKind.Reset => $"{Names(victims)} ↔ {Names(others)}",
             _ => Names(victims),
         };
         long from = NodeConnection.NowUs(clock);
         Now = $"{kind.ToString().ToLowerInvariant()} {what}";
         (string Node, string? Error)[] results = await (kind switch
         {
-            FaultKind.Kill => ScriptAsync(victims, "kill", "start"),
+            FaultKind.Kill or FaultKind.Failover => ScriptAsync(victims, "kill", "start"),
             FaultKind.Pause => ScriptAsync(victims, "pause", "resume"),
             FaultKind.Partition => InjectAsync(
                 [.. victims.Select(node => (node, Drop(to: others, from: others))), .. others.Select(node => (node, Drop(to: victims, from: victims)))]),
             FaultKind.OneWay => InjectAsync([.. victims.Select(node => (node, Drop(to: others, from: [])))]),
             FaultKind.Delay => InjectAsync([.. victims.Select(node => (node, Delay(others, _random.Next(20, 400))))]),
             FaultKind.Stall => InjectAsync([.. victims.Select(node => (node, new FaultChange { StallLogMs = _random.Next(300, 2500) }))]),
+            FaultKind.Reset => ResetAsync(victims[0], others),
             _ => throw new ArgumentOutOfRangeException(nameof(kind), kind, null),
         });
         string[] hit = [.. results.Where(one => one.Error is null).Select(one => one.Node)];
@@ -117,7 +118,13 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
         if (hit.Length > 0)
         {
             using var pause = CancellationTokenSource.CreateLinkedTokenSource(stop, Aborted);
-            await CheckContext.DelayAsync(RandomDuration(1000, 5000), pause.Token);
+            Task lasting = CheckContext.DelayAsync(RandomDuration(1000, 5000), pause.Token);
+            while (kind == FaultKind.Reset && await Task.WhenAny(lasting, Task.Delay(ResetInterval, CancellationToken.None)) != lasting)
+            {
+                await ResetAsync(victims[0], others);
+            }
+
+            await lasting;
         }
 
         await HealAsync();
@@ -128,6 +135,28 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
         }
 
         Now = null;
+    }
+
+    /// <summary>Draws a minority. For a failover, the minority includes the leader. For a reset, the result is the leader and one other node.</summary>
+    private (NodeConnection[] Victims, NodeConnection[] Others) DrawVictims(FaultKind kind)
+    {
+        NodeConnection[] shuffled = [.. nodes];
+        _random.Shuffle(shuffled);
+        if (kind is FaultKind.Failover or FaultKind.Reset && nodes[0].Leaders?.All is [.., LeaderTerm newest])
+        {
+            shuffled = [.. shuffled.OrderBy(node => node.Node.Name != newest.Leader)];
+        }
+
+        int minority = Math.Max(1, (nodes.Count(node => !node.Node.IsLearner) - 1) / 2);
+        int count = 1 + _random.Next(minority);
+        return kind == FaultKind.Reset ? (shuffled[..1], [.. shuffled.Skip(1).Take(1)]) : (shuffled[..count], shuffled[count..]);
+    }
+
+    // A reset leaves nothing to undo.
+    private async Task<(string Node, string? Error)[]> ResetAsync(NodeConnection node, NodeConnection[] peers)
+    {
+        FaultChange change = new() { Reset = [.. peers.Select(peer => peer.Node.Name)] };
+        return [(node.Node.Name, await TryAsync(() => client.Faults.ChangeAsync(node.Node.Endpoint, change)))];
     }
 
     private async Task<(string Node, string? Error)[]> ScriptAsync(NodeConnection[] victims, string verb, string undo)

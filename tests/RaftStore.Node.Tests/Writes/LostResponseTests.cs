@@ -1,10 +1,11 @@
+using RaftStore.Kv;
 using RaftStore.Kv.Commands;
 using RaftStore.Node.Codec;
 using RaftStore.Node.Tests.Harness;
 
 namespace RaftStore.Node.Tests.Writes;
 
-/// <summary>Forwarded writes that are lost on the way, or whose responses are.</summary>
+/// <summary>Forwarded writes that are lost on the way, or whose responses are, when the log cannot tell their outcome.</summary>
 public sealed class LostResponseTests
 {
     private const int SoonMs = 400;
@@ -12,7 +13,7 @@ public sealed class LostResponseTests
     [Fact]
     public void Responses_LostWithTheirConnection_AreSentAgainSoon()
     {
-        TestCluster cluster = new(3);
+        TestCluster cluster = WithoutOrigins();
         (TestNode leader, TestNode follower) = Elect(cluster);
         long proposals = leader.Replica.Counters.Proposals;
         Lose(cluster, FrameKind.ForwardResponse);
@@ -32,7 +33,7 @@ public sealed class LostResponseTests
     [Fact]
     public void Results_TooLargeForOneIteration_AreUnknownWithoutBeingSent()
     {
-        TestCluster cluster = new(3);
+        TestCluster cluster = WithoutOrigins();
         (TestNode leader, TestNode follower) = Elect(cluster);
         cluster.Await(cluster.Write(leader, "large", new string('x', 1 << 20)));
         byte[] put = new PutCommand("large"u8, [], wantsPrevious: true) { KeepsValue = true }.Encode().ToArray();
@@ -48,7 +49,7 @@ public sealed class LostResponseTests
     [Fact]
     public void Result_LongAndSlow_IsStillDelivered()
     {
-        TestCluster cluster = new(3);
+        TestCluster cluster = WithoutOrigins();
         (TestNode leader, TestNode follower) = Elect(cluster);
         cluster.Await(cluster.Write(leader, "a", new string('x', 10_000)));
         List<byte[]> slow = [];
@@ -71,7 +72,7 @@ public sealed class LostResponseTests
     [Fact]
     public void Responses_ConnectionHangs_ArriveOnTheHeartbeatsChannel()
     {
-        TestCluster cluster = new(3);
+        TestCluster cluster = WithoutOrigins();
         (_, TestNode follower) = Elect(cluster);
         Lose(cluster, FrameKind.ForwardResponse);
 
@@ -84,7 +85,7 @@ public sealed class LostResponseTests
     [Fact]
     public void Write_LostOnItsWayToTheLeader_IsAppliedOnce()
     {
-        TestCluster cluster = new(3);
+        TestCluster cluster = WithoutOrigins();
         (TestNode leader, TestNode follower) = Elect(cluster);
         byte[]? lost = null;
         cluster.Filter = (_, _, _, frame) =>
@@ -107,7 +108,7 @@ public sealed class LostResponseTests
     [Fact]
     public void Write_FollowerLosesItsLeader_IsUnknownBeforeTheDeadline()
     {
-        TestCluster cluster = new(3);
+        TestCluster cluster = WithoutOrigins();
         (TestNode leader, TestNode follower) = Elect(cluster);
         cluster.Filter = (from, to, _, _) => from != leader.Id || to != follower.Id;
 
@@ -122,7 +123,7 @@ public sealed class LostResponseTests
     [Fact]
     public void Write_MerelySlow_KeepsWaiting()
     {
-        TestCluster cluster = new(3);
+        TestCluster cluster = WithoutOrigins();
         (TestNode leader, TestNode follower) = Elect(cluster);
         TestNode other = cluster.Followers.Single(node => node != follower);
         (follower.IsDiskStalled, other.IsDiskStalled) = (true, true);
@@ -136,6 +137,9 @@ public sealed class LostResponseTests
         Assert.Equal((WriteCertainty.Applied, 1L), CertaintyAndVersion(write));
         Assert.Equal(leader, cluster.Leader);
     }
+
+    private static TestCluster WithoutOrigins() =>
+        new(3, options => options with { MaxRulesVersion = RulesVersion.V4, BootstrapRulesVersion = RulesVersion.V4 });
 
     private static (TestNode Leader, TestNode Follower) Elect(TestCluster cluster) => (cluster.RunUntilLeader(), cluster.Followers[0]);
 

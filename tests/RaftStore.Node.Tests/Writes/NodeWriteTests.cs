@@ -208,7 +208,7 @@ public sealed class NodeWriteTests
     }
 
     [Fact]
-    public void Write_ForwardedToAHangingLeader_IsUnknownOnceTheNextLeads()
+    public void Write_ForwardedToAHangingLeader_IsRetriedOnceTheNextLeads()
     {
         TestCluster cluster = new(3);
         TestNode hung = cluster.RunUntilLeader();
@@ -216,34 +216,36 @@ public sealed class NodeWriteTests
         hung.IsPaused = true;
         ValueTask<WriteOutcome> write = cluster.Write(others[0], "a", "1", timeoutMs: 600_000);
         cluster.RunUntil(() => others.Any(node => node.Status.Role == RaftRole.Leader), "the next leader");
-        Assert.False(write.IsCompleted);
 
-        cluster.Run(1000);
+        cluster.Run(100);
 
         WriteOutcome outcome = TestCluster.Result(write);
-        Assert.Equal((WriteCertainty.Unknown, RefusalReason.TimedOut), (outcome.Certainty, outcome.Reason));
-        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(others[0], "b", "1")).Certainty);
+        Assert.Equal((WriteCertainty.Applied, 1L), (outcome.Certainty, outcome.Result.Version));
+        hung.IsPaused = false;
+        cluster.Run(500);
+        Assert.Equal(2, cluster.Await(cluster.Write(hung, "a", "2")).Result.Version);
     }
 
     [Fact]
-    public void Write_ForwardedAndConnectionLost_IsUnknownAtOnce()
+    public void Write_ForwardedAndConnectionLost_IsStillAppliedOnce()
     {
         TestCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
         TestNode follower = cluster.Followers[0];
-        cluster.Filter = (_, _, _, frame) => frame[12] != 33;
+        cluster.Filter = (_, _, _, frame) => frame[12] != 32;
         ValueTask<WriteOutcome> write = cluster.Write(follower, "a", "1");
         cluster.Run(100);
         Assert.False(write.IsCompleted);
 
         follower.Replica.PeerLost(leader.Id, PeerChannel.Bulk);
-        cluster.Settle();
+        cluster.Filter = null;
 
-        Assert.Equal((WriteCertainty.Unknown, RefusalReason.TimedOut), (TestCluster.Result(write).Certainty, RefusalReason.TimedOut));
+        WriteOutcome outcome = cluster.Await(write);
+        Assert.Equal((WriteCertainty.Applied, 1L), (outcome.Certainty, outcome.Result.Version));
     }
 
     [Fact]
-    public void Write_ForwardedToADyingLeader_IsUnknownAndTheNextSucceeds()
+    public void Write_ForwardedToADyingLeader_IsAppliedByTheNext()
     {
         TestCluster cluster = new(3);
         TestNode leader = cluster.RunUntilLeader();
@@ -256,9 +258,9 @@ public sealed class NodeWriteTests
         ValueTask<WriteOutcome> second = cluster.Write(follower, "b", "2");
         cluster.Settle();
 
-        Assert.Equal(WriteCertainty.Unknown, TestCluster.Result(first).Certainty);
+        Assert.Equal(WriteCertainty.Applied, cluster.Await(first).Certainty);
         Assert.Equal(WriteCertainty.Applied, cluster.Await(second).Certainty);
-        Assert.Null(TestCluster.Get(follower, "a"));
+        Assert.Equal("1", TestCluster.Get(follower, "a"));
     }
 
     [Fact]

@@ -21,6 +21,22 @@ public sealed class EntryBatchTests
         Assert.Equal(batch.Crc, BinaryPrimitives.ReadUInt32LittleEndian(batch.Bytes.Span));
     }
 
+    [Fact]
+    public void Seal_CommandWithAnOrigin_HasGoldenBytesAndReadsAsACommand()
+    {
+        EntryOrigin origin = new(new NodeId(7), 0x1122334455667788);
+        EntryBatch batch = EntryBatch.Seal(new EntryId(1, 1), 0, EntryKind.Command, ["ab"u8.ToArray(), "c"u8.ToArray()], origins: [origin, default]);
+
+        Assert.Equal("0E000000" + "03" + "07000000" + "8877665544332211" + "6162" + "01000000" + "01" + "63", Convert.ToHexString(batch.Bytes.Span[40..]));
+        List<(EntryKind, EntryOrigin, string)> seen = [];
+        foreach (Entry entry in EntryBatch.TryDecode(batch.Bytes, out _)!)
+        {
+            seen.Add((entry.Kind, entry.Origin, Encoding.UTF8.GetString(entry.Payload)));
+        }
+
+        Assert.Equal([(EntryKind.Command, origin, "ab"), (EntryKind.Command, default, "c")], seen);
+    }
+
     // The published check value of CRC-32C.
     [Fact]
     public void Crc32C_CheckString_HasPublishedValue() => Assert.Equal(0xE3069283u, Crc32C.Compute("123456789"u8));
@@ -97,6 +113,7 @@ public sealed class EntryBatchTests
     [InlineData(40, 99)] // payload past the end
     [InlineData(40, 1)] // payload shorter: bytes follow
     [InlineData(44, 9)] // kind
+    [InlineData(44, 3)] // too short for an origin
     public void TryDecode_InvalidFieldsWithValidChecksum_Refused(int offset, byte value)
     {
         byte[] bytes = EntryBatch.Seal(new EntryId(1, 1), 0, EntryKind.Command, ["payload"u8.ToArray()]).Bytes.ToArray();

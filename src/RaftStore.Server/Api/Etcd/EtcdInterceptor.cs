@@ -65,7 +65,7 @@ internal sealed class EtcdInterceptor(NodeService node, ServerSettings settings)
 
     private void CheckLeader(HttpContext context)
     {
-        if (WantsLeader(context) && node.Status.Leader.IsNone)
+        if (WantsLeader(context) && node.Status.IsLeaderless)
         {
             throw EtcdErrors.NoLeader();
         }

@@ -55,7 +55,7 @@ internal sealed class EtcdMaintenanceService(NodeService node, KvService store, 
             IsLearner = status.Configuration.IsLearner(node.Id),
             Errors =
             [
-                .. status.Leader.IsNone ? [EtcdErrors.NoLeader().Status.Detail] : Array.Empty<string>(),
+                .. status.IsLeaderless ? [EtcdErrors.NoLeader().Status.Detail] : Array.Empty<string>(),
                 .. Alarms.Of(node).Select(alarm => $"memberID:{Self} alarm:{Alarms.NameOf(alarm)} "),
             ],
             StorageVersion = ClusterVersion,
@@ -147,7 +147,7 @@ internal sealed class EtcdMaintenanceService(NodeService node, KvService store, 
     /// <summary>Responds to <c>grpc.health.v1.Health</c>.</summary>
     public Task<HealthCheckResponse> CheckHealthAsync(EtcdCall call, HealthCheckRequest request) => Task.FromResult(new HealthCheckResponse
     {
-        Status = node.StatusOrNull?.Leader.IsNone == false ? ServingStatus.Serving : ServingStatus.NotServing,
+        Status = node.StatusOrNull?.IsLeaderless == false ? ServingStatus.Serving : ServingStatus.NotServing,
     });
 
     private async Task<bool> IsReadOnlyAsync(EtcdCall call)

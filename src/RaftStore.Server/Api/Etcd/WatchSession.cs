@@ -159,7 +159,7 @@ internal sealed class WatchSession(
         long after = startRevision - 1;
         if (startRevision == 0)
         {
-            if (!node.Status.Leader.IsNone)
+            if (!node.Status.IsLeaderless)
             {
                 await node.ConfirmReadAsync(ConfirmTimeoutMs);
             }

@@ -36,6 +36,7 @@ internal sealed class FaultsEndpoint(NodeService host, BodyReader bodies, Common
             }
 
             plan = faults.Change(before => before.With(ByName(change)));
+            faults.Reset([.. change.Reset.Select(NameOf)]);
         }
         else if (HttpMethods.IsDelete(method))
         {
@@ -53,7 +54,7 @@ internal sealed class FaultsEndpoint(NodeService host, BodyReader bodies, Common
 
     private Problem? CheckPeers(FaultChange change)
     {
-        if (change.To.Count + change.From.Count == 0)
+        if (change.To.Count + change.From.Count + change.Reset.Count == 0)
         {
             return null;
         }
@@ -63,7 +64,7 @@ internal sealed class FaultsEndpoint(NodeService host, BodyReader bodies, Common
             return new Problem(ProblemType.Forming, host.PhaseDetail);
         }
 
-        foreach (string peer in change.To.Concat(change.From))
+        foreach (string peer in change.To.Concat(change.From).Concat(change.Reset))
         {
             Member? member = members.Members.FirstOrDefault(known => string.Equals(known.Name, peer, StringComparison.Ordinal));
             if (member is null || member.Id == host.Id)

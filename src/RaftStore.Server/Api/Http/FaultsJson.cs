@@ -17,7 +17,10 @@ internal static class FaultsJson
     /// <returns>The error, or null.</returns>
     public static Problem? Validate(FaultsRequest body, out FaultChange change)
     {
-        change = new FaultChange(body.To ?? [], body.From ?? [], new PeerFault(body.Drop ?? false, body.DelayMs ?? 0), body.StallLogMs, body.TickFactor);
+        change = new FaultChange(body.To ?? [], body.From ?? [], new PeerFault(body.Drop ?? false, body.DelayMs ?? 0), body.StallLogMs, body.TickFactor)
+        {
+            Reset = body.Reset ?? [],
+        };
         bool hasPeers = change.To.Count + change.From.Count > 0;
         bool hasFault = body.Drop is not null || body.DelayMs is not null;
         string? detail = body switch
@@ -29,8 +32,8 @@ internal static class FaultsJson
             _ when change.From.Contains("") => "'from' must be a list of member names.",
             _ when hasPeers && !hasFault => "'to' and 'from' need 'drop' or 'delayMs', which say what happens to those messages.",
             _ when hasFault && !hasPeers => "'drop' and 'delayMs' need 'to' or 'from', which say whose messages are affected.",
-            { StallLogMs: null, TickFactor: null } when !hasPeers =>
-                "The body has no fault. Give 'to' or 'from' with 'drop' or 'delayMs', or 'stallLogMs', or 'tickFactor'.",
+            { StallLogMs: null, TickFactor: null } when !hasPeers && change.Reset.Count == 0 =>
+                "The body has no fault. Give 'to' or 'from' with 'drop' or 'delayMs', or 'stallLogMs', or 'tickFactor', or 'reset'.",
             _ => null,
         };
         return detail is null ? null : JsonBody.Invalid(detail);

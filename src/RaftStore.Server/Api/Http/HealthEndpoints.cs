@@ -75,7 +75,7 @@ internal sealed class HealthEndpoints(NodeService node, CommonHeaders common, Se
         string? fault = !node.IsStarted ? node.PhaseDetail
             : Alarms.Of(node).Select(Alarms.NameOf).Except(query["exclude"]).FirstOrDefault() is { } alarm ? $"ALARM {alarm}"
             : query["serializable"] == "true" ? null
-            : node.Status.Leader.IsNone ? "RAFT NO LEADER"
+            : node.Status.IsLeaderless ? "RAFT NO LEADER"
             : await CheckReadAsync() is { } unread ? $"RANGE ERROR:{unread}" : null;
         context.Response.StatusCode = fault is null ? StatusCodes.Status200OK : StatusCodes.Status503ServiceUnavailable;
         FixedLengthBody.WriteJson(context.Response, json =>

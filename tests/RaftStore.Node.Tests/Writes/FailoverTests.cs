@@ -1,0 +1,147 @@
+using RaftStore.Kv;
+using RaftStore.Node.Codec;
+using RaftStore.Node.Tests.Harness;
+using RaftStore.Raft;
+
+namespace RaftStore.Node.Tests.Writes;
+
+/// <summary>What happens to requests when their leader dies.</summary>
+public sealed class FailoverTests
+{
+    [Fact]
+    public void Requests_LeaderDiesBeforeItSeesThem_SucceedWithoutAnyTimePassing()
+    {
+        TestCluster cluster = new(3);
+        TestNode leader = cluster.RunUntilLeader();
+        TestNode[] followers = [.. cluster.Followers];
+        leader.IsPaused = true;
+        ValueTask<WriteOutcome>[] writes = [.. followers.Select(node => cluster.Write(node, $"from {node.Id}", "v"))];
+        ValueTask<RefusalReason>[] reads = [.. followers.Select(node => node.Replica.ConfirmReadAsync(cluster.NowMs + 5000))];
+        cluster.Settle();
+
+        Kill(cluster, leader);
+
+        Assert.All(writes, write => Assert.Equal((WriteCertainty.Applied, 1L), CertaintyAndVersion(TestCluster.Result(write))));
+        Assert.All(reads, read => Assert.Equal(RefusalReason.None, TestCluster.Result(read)));
+        Assert.All(followers, node => Assert.Equal((1L, 1L), (node.Replica.Counters.LeaderFailures, node.Replica.Counters.ForwardedWritesRetried)));
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Write_LeaderDiesAfterReplicatingIt_GetsItsResultFromTheLog(bool reachedItsOrigin)
+    {
+        TestCluster cluster = new(3);
+        TestNode leader = cluster.RunUntilLeader();
+        TestNode origin = cluster.Followers[0];
+        cluster.Filter = (from, to, _, frame) => from != leader.Id || (frame[12] == (byte)FrameKind.AppendEntries && (reachedItsOrigin || to != origin.Id));
+        ValueTask<WriteOutcome> write = cluster.Write(origin, "a", "1");
+        cluster.Settle();
+        Assert.False(write.IsCompleted);
+
+        Kill(cluster, leader);
+
+        Assert.Equal((WriteCertainty.Applied, 1L), CertaintyAndVersion(cluster.Await(write)));
+        Assert.Equal(2, cluster.Await(cluster.Write(origin, "a", "2")).Result.Version);
+        Assert.Equal(0, origin.Replica.Counters.ForwardedWritesRetried);
+    }
+
+    [Fact]
+    public void Write_LeaderDiesBeforeRulesVersion5_IsUnknown()
+    {
+        TestCluster cluster = new(3, options => options with { MaxRulesVersion = RulesVersion.V4, BootstrapRulesVersion = RulesVersion.V4 });
+        TestNode leader = cluster.RunUntilLeader();
+        TestNode origin = cluster.Followers[0];
+        cluster.Filter = (from, _, _, frame) => from != leader.Id || frame[12] == (byte)FrameKind.AppendEntries;
+        ValueTask<WriteOutcome> write = cluster.Write(origin, "a", "1");
+        cluster.Settle();
+
+        Kill(cluster, leader);
+
+        Assert.Equal(WriteCertainty.Unknown, TestCluster.Result(write).Certainty);
+        Assert.Equal(2, TestCluster.Result(Settled(cluster, cluster.Write(origin, "a", "2"))).Result.Version);
+    }
+
+    [Fact]
+    public void Write_HiddenInASnapshot_IsUnknownAndNotRepeated()
+    {
+        TestCluster cluster = new(5, options => options with
+        {
+            SnapshotLogBytes = 16 << 10,
+            Raft = new RaftOptions { Id = options.Raft.Id, Seed = options.Raft.Seed, CatchUpBytes = 0 },
+        }, segmentBytes: 128 << 10);
+        TestNode leader = cluster.RunUntilLeader();
+        TestNode origin = cluster.Followers[0];
+        cluster.Filter = (_, to, _, _) => to != origin.Id;
+        ValueTask<WriteOutcome> write = origin.Replica.WriteAsync(TestCluster.Put("a", "1"), cluster.NowMs + 60_000, waitsForLeader: true);
+        cluster.Settle();
+        Kill(cluster, leader);
+        TestNode next = cluster.RunUntilLeader();
+        for (int i = 0; i < 40; i++)
+        {
+            cluster.Await(cluster.Write(next, "filler", new string('x', 20_000)));
+            cluster.Run(20);
+        }
+
+        cluster.Filter = null;
+        cluster.RunUntil(() => origin.Replica.Counters.SnapshotsInstalled > 0, "a snapshot");
+
+        Assert.Equal(2, cluster.Await(cluster.Write(origin, "a", "2")).Result.Version);
+        Assert.Equal(WriteCertainty.Unknown, cluster.Await(write).Certainty);
+    }
+
+    [Fact]
+    public void Writes_OfADeposedLeaderBeyondTheNewLog_AreRetried()
+    {
+        TestCluster cluster = new(3);
+        TestNode old = cluster.RunUntilLeader();
+        cluster.Isolate(old);
+        ValueTask<WriteOutcome> first = Settled(cluster, cluster.Write(old, "a", "1", timeoutMs: 30_000));
+        ValueTask<WriteOutcome> abandoned = Settled(cluster, cluster.Write(old, "b", "1", timeoutMs: 100));
+        ValueTask<WriteOutcome> last = Settled(cluster, cluster.Write(old, "c", "1", timeoutMs: 30_000));
+        cluster.RunUntil(() => cluster.LeaderOrNull is TestNode next && next != old, "another leader");
+
+        cluster.Heal();
+        cluster.Run(500);
+
+        Assert.Equal(WriteCertainty.Unknown, TestCluster.Result(abandoned).Certainty);
+        Assert.All([first, last], write => Assert.Equal((WriteCertainty.Applied, 1L), CertaintyAndVersion(TestCluster.Result(write))));
+    }
+
+    [Fact]
+    public void Status_FailoverDoesNotSucceed_IsLeaderlessAfterAnElectionTimeout()
+    {
+        TestCluster cluster = new(3);
+        TestNode leader = cluster.RunUntilLeader();
+        TestNode[] followers = [.. cluster.Followers];
+        followers[1].IsPaused = true;
+
+        Kill(cluster, leader);
+        Assert.Equal((NodeId.None, false), (followers[0].Status.Leader, followers[0].Status.IsLeaderless));
+
+        cluster.Run(1100);
+        Assert.True(followers[0].Status.IsLeaderless);
+    }
+
+    /// <summary>Kills a node, and gives the others the evidence that the transport would give them.</summary>
+    private static void Kill(TestCluster cluster, TestNode victim)
+    {
+        victim.IsPaused = false;
+        victim.Kill();
+        foreach (TestNode node in cluster.Nodes.Where(node => node.IsUp))
+        {
+            node.Replica.PeerDisconnected(victim.Id);
+            node.Replica.PeerDown(victim.Id);
+        }
+
+        cluster.Settle();
+    }
+
+    private static ValueTask<WriteOutcome> Settled(TestCluster cluster, ValueTask<WriteOutcome> write)
+    {
+        cluster.Settle();
+        return write;
+    }
+
+    private static (WriteCertainty Certainty, long Version) CertaintyAndVersion(WriteOutcome outcome) => (outcome.Certainty, outcome.Result.Version);
+}
