@@ -9,6 +9,8 @@
 #                 and targets that hang, die or fill up
 #   Differential  random calls to etcd and to RaftStore must get equal responses;
 #                 SEED=N and SEQUENCES=N choose them
+#   Failover      leaders die, proxies restart, and links are reset under CPU
+#                 overload; OVERLOAD_SECONDS=N says for how long (60)
 #   Helm          installs the chart, and runs its pods in network namespaces;
 #                 needs root
 #   Kubernetes    kubeadm's checks, kube-apiserver and the controller manager
@@ -40,19 +42,19 @@ readonly KUBERNETES_VERSION=1.34.3 HELM_VERSION=4.2.0
 tools=$BUILD_DIR/tools
 export PATH=$tools/etcd/usr/bin:$PATH:$tools/kubernetes/bin:$tools/helm/bin:$tools/prometheus/usr/bin:/usr/sbin
 
-(($# > 0)) || set -- Backups Dashboard Differential Helm Kubernetes Monitoring Packages Pods Upgrade
+(($# > 0)) || set -- Backups Dashboard Differential Failover Helm Kubernetes Monitoring Packages Pods Upgrade
 filter=
 for suite; do
   case $suite in
-    Backups | Dashboard | Differential | Helm | Install | Kubernetes | Monitoring | Packages | Pods | Upgrade | Zones)
+    Backups | Dashboard | Differential | Failover | Helm | Install | Kubernetes | Monitoring | Packages | Pods | Upgrade | Zones)
       filter+="|FullyQualifiedName~Integration.$suite."
       ;;
     -h | --help)
       usage
       exit 0
       ;;
-    *) die "$USAGE" "There is no suite '$suite'. There are: Backups, Dashboard, Differential, Helm, Install, Kubernetes, Monitoring, Packages, Pods," \
-      "Upgrade, Zones." ;;
+    *) die "$USAGE" "There is no suite '$suite'. There are: Backups, Dashboard, Differential, Failover, Helm, Install, Kubernetes, Monitoring," \
+      "Packages, Pods, Upgrade, Zones." ;;
   esac
 done
 

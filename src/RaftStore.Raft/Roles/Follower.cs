@@ -106,7 +106,7 @@ internal sealed class Follower(CoreState state) : Role(state)
 
         // A node that should not lead only forgets the leader, so that it grants pre-votes and holds its requests for the next leader.
         State.Evidence.Accuse(peer);
-        bool campaigns = State.IsVoter && State.MayCampaign && State.Capacity.IsEnough && !State.IsDiskStuck;
+        bool campaigns = State.IsVoter && State.MayCampaign && State.Capacity.IsEnough && !State.IsDiskStuck && !State.IsDraining;
         return campaigns ? new FailoverPreCandidate(State, peer) : new Follower(State);
     }
 

@@ -1,0 +1,164 @@
+using System.Diagnostics;
+using System.Globalization;
+
+namespace RaftStore.Integration.Failover;
+
+/// <summary>Real processes and sockets: a dead leader is replaced without a timeout, and a live one is not replaced (ADR 32).</summary>
+public sealed class FailoverTests : IDisposable
+{
+    private static readonly string[] LongTimeouts = ["--election-timeout-min", "4s", "--election-timeout-max", "5s"];
+
+    private readonly List<IDisposable> _owned = [];
+    private readonly Dictionary<TestNode, PeerProxy> _proxies = [];
+
+    public void Dispose() => _owned.ForEach(item => item.Dispose());
+
+    [Theory]
+    [InlineData(3, false, false)]
+    [InlineData(3, true, false)]
+    [InlineData(5, false, false)]
+    [InlineData(3, false, true)]
+    public async Task Leader_EndsDuringWrites_EveryWriteSucceedsOnceAndNoneWaitsForATimeout(int size, bool hasProxies, bool isGraceful)
+    {
+        TestCluster cluster = await StartAsync(size, hasProxies, LongTimeouts);
+        for (int round = 0; round < 3; round++)
+        {
+            TestNode leader = await cluster.LeaderAsync();
+            long term = await cluster.TermAsync();
+
+            TimeSpan longest = await WriteDuringAsync(cluster, [.. cluster.Nodes.Where(node => node != leader)], async () =>
+            {
+                await Eventually.PassAsync(TimeSpan.FromSeconds(1));
+                if (isGraceful)
+                {
+                    await leader.StopAsync();
+                }
+                else
+                {
+                    leader.Kill();
+                }
+
+                await Eventually.PassAsync(TimeSpan.FromMilliseconds(300));
+            });
+
+            Report($"{leader.Name} ended; the slowest write took {longest.TotalMilliseconds:F0} ms");
+            Assert.True(longest < TimeSpan.FromSeconds(3), $"a write took {longest}\n{cluster.Logs}");
+            Assert.Equal(term + 1, await cluster.TermAsync());
+            leader.Start();
+            await cluster.AllReadyAsync();
+        }
+    }
+
+    [Fact]
+    public async Task Proxies_RestartedInEveryCombination_DeposeNoLeader()
+    {
+        TestCluster cluster = await StartAsync(3, hasProxies: true, []);
+        long term = await cluster.TermAsync();
+
+        await WriteDuringAsync(cluster, cluster.Nodes, async () =>
+        {
+            for (int combination = 1; combination < 8; combination++)
+            {
+                await Eventually.PassAsync(TimeSpan.FromSeconds(1.5));
+                List<PeerProxy> restarted = [.. cluster.Nodes.Where((_, i) => ((combination >> i) & 1) == 1).Select(node => _proxies[node])];
+                restarted.ForEach(proxy => proxy.StopListening());
+                restarted.ForEach(proxy => proxy.Dispose());
+                await Eventually.PassAsync(TimeSpan.FromMilliseconds(200));
+                restarted.ForEach(proxy => proxy.Start());
+            }
+
+            await Eventually.PassAsync(TimeSpan.FromSeconds(1.5));
+        });
+
+        Assert.True(term == await cluster.TermAsync(), cluster.Logs);
+    }
+
+    [Fact]
+    public async Task Links_ResetAtRandomUnderCpuOverload_CauseNoElection()
+    {
+        TimeSpan duration = TimeSpan.FromSeconds(int.Parse(Environment.GetEnvironmentVariable("OVERLOAD_SECONDS") ?? "60", CultureInfo.InvariantCulture));
+        TestCluster cluster = await StartAsync(3, hasProxies: true, ["--enable-fault-injection"]);
+        long term = await cluster.TermAsync();
+        Random random = new(1);
+        int resets = 0;
+        List<Process> burners = [.. Enumerable.Range(0, 4 * Environment.ProcessorCount).Select(_ => Process.Start("sha256sum", "/dev/zero"))];
+        _owned.AddRange(burners);
+        try
+        {
+            TimeSpan longest = await WriteDuringAsync(cluster, cluster.Nodes, async () =>
+            {
+                for (Stopwatch clock = Stopwatch.StartNew(); clock.Elapsed < duration; resets++)
+                {
+                    await Eventually.PassAsync(TimeSpan.FromMilliseconds(random.Next(50, 400)));
+                    TestNode[] pair = [.. cluster.Nodes.OrderBy(_ => random.Next())];
+                    if (random.Next(2) == 0)
+                    {
+                        _proxies[pair[0]].ResetAny(random);
+                    }
+                    else
+                    {
+                        Assert.Equal(200, (await pair[0].Http.SendJsonAsync(HttpMethod.Post, "/v1/faults", $$"""{"reset":["{{pair[1].Name}}"]}""")).Status);
+                    }
+                }
+            });
+            Report($"{resets} resets in {duration}; the slowest write took {longest.TotalMilliseconds:F0} ms");
+        }
+        finally
+        {
+            burners.ForEach(burner => burner.Kill());
+        }
+
+        Assert.True(term == await cluster.TermAsync(), cluster.Logs);
+    }
+
+    private static void Report(string line) => TestContext.Current.TestOutputHelper!.WriteLine(line);
+
+    /// <summary>Writes through the nodes while a disturbance lasts. Every write must succeed, and take effect exactly once.</summary>
+    /// <returns>How long the slowest write took.</returns>
+    private static async Task<TimeSpan> WriteDuringAsync(TestCluster cluster, IReadOnlyList<TestNode> nodes, Func<Task> disturb)
+    {
+        // A node's first write is slow, because its code is compiled then.
+        long revision = (await Task.WhenAll(nodes.Select(node => cluster.PutAsync(node, "start", "")))).Max(response => response.Revision);
+        Task disturbing = disturb();
+        (int Count, TimeSpan Longest)[] writers = await Task.WhenAll(nodes.Concat(nodes).Select(WriteAsync));
+        await disturbing;
+        Assert.Equal(revision + writers.Sum(writer => writer.Count) + 1, (await cluster.PutAsync(nodes[0], "end", "")).Revision);
+        return writers.Max(writer => writer.Longest);
+
+        async Task<(int Count, TimeSpan Longest)> WriteAsync(TestNode node)
+        {
+            (int count, TimeSpan longest) = (0, TimeSpan.Zero);
+            for (; !disturbing.IsCompleted; count++)
+            {
+                Stopwatch clock = Stopwatch.StartNew();
+                NodeResponse response = await node.Http.PutAsync(node.Name, "v");
+                if (response.Outcome != Outcome.Done)
+                {
+                    Assert.Fail($"{node.Name}: {response}\n{cluster.Logs}");
+                }
+
+                longest = clock.Elapsed > longest ? clock.Elapsed : longest;
+            }
+
+            return (count, longest);
+        }
+    }
+
+    private async Task<TestCluster> StartAsync(int size, bool hasProxies, string[] arguments)
+    {
+        TestCluster cluster = new(size, arguments);
+        _owned.Add(cluster);
+        foreach (TestNode node in hasProxies ? cluster.Nodes : [])
+        {
+            _owned.Add(_proxies[node] = new PeerProxy(node));
+        }
+
+        foreach (TestNode node in cluster.Nodes)
+        {
+            node.Start();
+        }
+
+        await cluster.AllReadyAsync();
+        return cluster;
+    }
+}
