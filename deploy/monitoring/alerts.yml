@@ -26,7 +26,7 @@ groups:
       - alert: RaftStoreMembersDown
         expr: |
           max by (namespace, job) (raftstore_raft_members + raftstore_raft_learners)
-            - count by (namespace, job) (raftstore_raft_members) > 0
+            - count by (namespace, job) (raftstore_raft_members unless raftstore_read_replica == 1) > 0
         for: 5m
         labels:
           severity: warning

@@ -27,7 +27,7 @@ public enum AdminResult
     /// <summary>Another data directory has claimed the member's id.</summary>
     ClaimedByAnother = 7,
 
-    /// <summary>The member is already a voter.</summary>
+    /// <summary>The member is already a voter, or is a read replica.</summary>
     NotALearner = 8,
 
     /// <summary>The learner is too far behind, or does not respond.</summary>

@@ -11,6 +11,9 @@ public readonly record struct MemberProgress(NodeId Id, long MatchIndex, Progres
 {
     /// <summary>The capacity that the member last reported.</summary>
     public Capacity Capacity { get; init; } = Capacity.Enough;
+
+    /// <summary>True for a read replica that gets no entries now, because it is silent, or short of memory or disk space.</summary>
+    public bool IsSuspended { get; init; }
 }
 
 /// <summary>How a leader sends entries to a follower.</summary>

@@ -22,6 +22,9 @@ public sealed class RaftOptions
     /// <summary>Time between two heartbeats, in milliseconds.</summary>
     public int HeartbeatIntervalMs { get; init; } = 100;
 
+    /// <summary>A leader removes a read replica that has been silent for this many milliseconds.</summary>
+    public long ReadReplicaTimeoutMs { get; init; } = 600_000;
+
     /// <summary>Proposals are refused once this many bytes of entries wait to be applied.</summary>
     public long MaxUnappliedBytes { get; init; } = 64L << 20;
 
@@ -59,7 +62,7 @@ public sealed class RaftOptions
         }
 
         if (MaxUnappliedBytes <= 0 || CatchUpBytes < 0 || LogFetchBytes <= 0 || MaxAppendBytes <= 0 || MaxInflightBytes <= 0 || MaxInflightMessages <= 0
-            || MaxPendingReads <= 0)
+            || MaxPendingReads <= 0 || ReadReplicaTimeoutMs <= 0)
         {
             throw new ArgumentException("Every bound must be above 0; the catch-up window may be 0.");
         }

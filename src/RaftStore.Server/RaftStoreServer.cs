@@ -65,6 +65,9 @@ public sealed class RaftStoreServer : IAsyncDisposable
     /// <summary>The server's services.</summary>
     internal IServiceProvider Services => _app.Services;
 
+    /// <inheritdoc cref="NodeHost.WantsToRejoin"/>
+    internal bool WantsToRejoin => _host.WantsToRejoin;
+
     /// <summary>Binds the ports, loads the data directory and starts the node. Bootstrapping or joining a cluster continues in the background; see
     /// <see cref="WaitUntilReadyAsync"/>.</summary>
     /// <param name="options">The node's directory, addresses and limits.</param>
@@ -227,6 +230,7 @@ public sealed class RaftStoreServer : IAsyncDisposable
         await _app.StopAsync(new CancellationToken(canceled: hasFailed));
         await transfer.WaitAsync(StopTimeout).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await (Services.GetService<BackupScheduler>()?.StopAsync(isUrgent: hasFailed) ?? Task.CompletedTask);
+        await (hasFailed ? Task.CompletedTask : _host.LeaveIfWantedAsync());
         await _host.StopAsync(StopTimeout);
         await _app.DisposeAsync();
     }

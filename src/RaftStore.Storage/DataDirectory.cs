@@ -30,6 +30,9 @@ public sealed record NodeIdentity(ClusterId Cluster, NodeId Node, string Name, B
 
     /// <summary>The newest rules version that this node supported at bootstrap; 0 if the node joined later, was restored, or predates this field.</summary>
     public int BootstrapRulesVersion { get; init; }
+
+    /// <summary>True if the node joined as a read replica. It stays one for as long as it has this identity.</summary>
+    public bool IsReadReplica => InitialMembers.IsReadReplica(Node);
 }
 
 /// <summary>A node's data directory, locked while this object exists. It holds <c>identity.json</c>, <c>LOCK</c>, <c>wal/</c> and <c>snapshots/</c>, and has
@@ -38,6 +41,7 @@ public sealed class DataDirectory : IDisposable
 {
     private const string LockName = "LOCK";
     private const string InstanceName = "instance";
+    private const string ErasingName = "erasing";
     private const string WalName = "wal";
     private const string SnapshotsName = "snapshots";
 
@@ -113,6 +117,17 @@ public sealed class DataDirectory : IDisposable
         Identity = ReadIdentity(_files, Path);
     }
 
+    /// <summary>Deletes the identity, the log and the snapshots, which must be closed. A crash leaves either all of them or none, because the next
+    /// <see cref="Open"/> finishes the work.</summary>
+    /// <exception cref="StorageIoException">It is unknown whether the directory still has its contents.</exception>
+    public void Erase()
+    {
+        _files.Rename(DurableFiles.Combine(Path, IdentityFile.Name), DurableFiles.Combine(Path, ErasingName));
+        _files.SyncDirectory(Path);
+        Identity = null;
+        FinishErasing(_files, Path);
+    }
+
     /// <summary>Makes an identity durable.</summary>
     /// <remarks>The log is created before bootstrap is marked complete, so a bootstrapped node without a log must have lost it. Such a node must not start,
     /// because it could vote twice in a term.</remarks>
@@ -177,7 +192,7 @@ public sealed class DataDirectory : IDisposable
         if (files.DirectoryExists(path))
         {
             // Validate the directory before locking it: locking creates a file, and a rejected directory must stay unchanged.
-            if (!DirectoryReplacement.IsPending(files, path))
+            if (!DirectoryReplacement.IsPending(files, path) && !IsErasing(files, path))
             {
                 _ = ReadIdentity(files, path);
             }
@@ -199,6 +214,11 @@ public sealed class DataDirectory : IDisposable
                 DirectoryReplacement.Finish(files, path, [WalName, SnapshotsName]);
             }
 
+            if (IsErasing(files, path))
+            {
+                FinishErasing(files, path);
+            }
+
             return new DataDirectory(files, path, held, ReadIdentity(files, path));
         }
         catch
@@ -206,6 +226,27 @@ public sealed class DataDirectory : IDisposable
             held.Dispose();
             throw;
         }
+    }
+
+    // The checksum proves that the file is a renamed identity, and not a file of another program.
+    private static bool IsErasing(IFileSystem files, string path) => DurableFiles.Combine(path, ErasingName) is var marker && files.FileExists(marker)
+        && IdentityFile.Decode(marker, DurableFiles.ReadAll(files, marker, IdentityFile.MaxLengthBytes)) is not null;
+
+    private static void FinishErasing(IFileSystem files, string path)
+    {
+        foreach (string name in files.ListDirectories(path).Intersect([WalName, SnapshotsName]).ToArray())
+        {
+            DirectoryReplacement.DeleteTree(files, DurableFiles.Combine(path, name));
+        }
+
+        foreach (string name in files.ListFiles(path).Intersect([InstanceName, QuarantineMarker.Name]).ToArray())
+        {
+            files.Delete(DurableFiles.Combine(path, name));
+        }
+
+        files.SyncDirectory(path);
+        files.Delete(DurableFiles.Combine(path, ErasingName));
+        files.SyncDirectory(path);
     }
 
     private void BeginLog(ClusterId cluster)

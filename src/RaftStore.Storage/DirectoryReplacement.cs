@@ -94,7 +94,8 @@ internal static class DirectoryReplacement
         files.SyncDirectory(PendingPath(path));
     }
 
-    private static void DeleteTree(IFileSystem files, string path)
+    /// <summary>Deletes a directory with everything in it. Nothing is synced.</summary>
+    internal static void DeleteTree(IFileSystem files, string path)
     {
         foreach (string name in files.ListFiles(path))
         {

@@ -71,16 +71,21 @@ internal static partial class Program
         using var interrupt = PosixSignalRegistration.Create(PosixSignal.SIGINT, OnStopSignal);
         try
         {
-            RaftStoreServer server = await RaftStoreServer.StartAsync(
-                settings, loggers, FileSystems.Default, new ProcessTuning(), exception => ExitNow(NodeFailure.From(exception)), stop.Token);
-            using var hangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, _ =>
+            ProcessTuning tuning = new();
+            for (bool starts = true; starts && !stop.IsCancellationRequested;)
             {
-                ConsoleLog.Reloading(log);
-                server.ReloadCertificates();
-            });
-            _ = NotifyServiceManagerAsync(server, log);
-            stop.Token.Register(() => _ = server.StopAsync(CancellationToken.None));
-            await server.Completion;
+                RaftStoreServer server = await RaftStoreServer.StartAsync(
+                    settings, loggers, FileSystems.Default, tuning, exception => ExitNow(NodeFailure.From(exception)), stop.Token);
+                using var hangup = PosixSignalRegistration.Create(PosixSignal.SIGHUP, _ =>
+                {
+                    ConsoleLog.Reloading(log);
+                    server.ReloadCertificates();
+                });
+                _ = NotifyServiceManagerAsync(server, log);
+                await using CancellationTokenRegistration stopping = stop.Token.Register(() => _ = server.StopAsync(CancellationToken.None));
+                await server.Completion;
+                starts = server.WantsToRejoin;
+            }
         }
         catch (OperationCanceledException) when (stop.IsCancellationRequested)
         {
@@ -103,7 +108,7 @@ internal static partial class Program
     private static async Task NotifyServiceManagerAsync(RaftStoreServer server, ILogger log)
     {
         NodeService node = server.Services.GetRequiredService<NodeService>();
-        server.Stopping.Register(() => Notify("STOPPING=1", log));
+        server.Stopping.Register(() => Notify(server.WantsToRejoin ? "STATUS=Joining the cluster again" : "STOPPING=1", log));
         await node.WaitUntilServingAsync(server.Stopping).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         if (!server.Stopping.IsCancellationRequested)
         {

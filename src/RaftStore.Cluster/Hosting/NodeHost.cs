@@ -175,15 +175,26 @@ internal sealed class NodeHost : IAsyncDisposable
         }
     }
 
+    /// <summary>True if this node is a read replica; false before the node has started.</summary>
+    public bool IsReadReplica => Running is { Transport.Self.IsReadReplica: true };
+
+    /// <inheritdoc cref="RunningNode.IsNewReadReplica"/>
+    public bool IsNewReadReplica => Running is { IsNewReadReplica: true };
+
+    /// <summary>True if this read replica stops because it was removed while it was away. A new node on the same directory joins again.</summary>
+    public bool WantsToRejoin { get; private set; }
+
     /// <summary>Counters of the peer connections, for metrics.</summary>
     public PeerCounters PeerCounters => _network.Sockets.Meter.Snapshot;
 
     /// <summary>The latest elections and membership changes since the node started, oldest first.</summary>
     public IReadOnlyList<TimelineEvent> Events => Running?.Timeline.Events ?? [];
 
-    /// <summary>The other members from which this node has no connection.</summary>
+    /// <summary>The members from which this node should have a connection, but has none.</summary>
     public IEnumerable<Member> DisconnectedPeers => Running is { } running
-        ? running.Replica.Status.Configuration.Members.Where(member => member.Id != Id && !running.Transport.HasConnectionFrom(member.Id)) : [];
+        ? running.Replica.Status.Configuration.Members
+            .Where(member => running.Transport.Self.ConnectsTo(member) && !running.Transport.HasConnectionFrom(member.Id))
+        : [];
 
     private RunningNode? Running => Volatile.Read(ref _running);
 
@@ -246,6 +257,26 @@ internal sealed class NodeHost : IAsyncDisposable
 
         AdminOutcome outcome = await replica.TransferLeadershipAsync(NodeId.None, Clock.NowMs + _settings.MinElectionTimeoutMs).ConfigureAwait(false);
         NodeLog.TransferredLeadership(_log, outcome.Result, outcome.Member);
+    }
+
+    /// <summary>With <c>--leave-on-stop</c>, asks the leader to remove this node. Takes at most the maximum election timeout.</summary>
+    public async Task LeaveIfWantedAsync()
+    {
+        if (!_settings.LeavesOnStop || Replica is not { } replica || Volatile.Read(ref _isRemoved) != 0)
+        {
+            return;
+        }
+
+        MemberRemoval removal = new(Id, Force: false);
+        AdminOutcome outcome = await replica.ChangeMembershipAsync(removal, Clock.NowMs + _settings.MaxElectionTimeoutMs).ConfigureAwait(false);
+        if (outcome.Result == AdminResult.Done)
+        {
+            Removed("at its own request");
+        }
+        else
+        {
+            NodeLog.CannotLeave(_log, outcome.Result);
+        }
     }
 
     /// <summary>Finishes pending work within <paramref name="limit"/>, then syncs and closes the node. Later calls wait for the same shutdown.</summary>
@@ -312,6 +343,17 @@ internal sealed class NodeHost : IAsyncDisposable
                 + "another directory");
         }
 
+        if (_settings.IsReadReplica && !identity.IsReadReplica)
+        {
+            throw new DataDirectoryException(directory.Path, -1, $"{identity.Name} did not join as a read replica, and cannot become one",
+                $"Leave out --read-replica. Or run kvctl member remove {identity.Name}, and start the node with an empty directory");
+        }
+
+        if (identity.IsReadReplica && !_settings.IsReadReplica)
+        {
+            NodeLog.StaysReadReplica(_log);
+        }
+
         if (_settings.AreInitialMembersGiven && identity.State == BootstrapPhase.Formed
             && InitialCluster.DescribeDifference(identity.InitialMembers, initialMembers, "the data directory", "--cluster") is { } difference)
         {
@@ -349,11 +391,23 @@ internal sealed class NodeHost : IAsyncDisposable
 
     private void Removed(string source)
     {
-        if (Interlocked.Exchange(ref _isRemoved, 1) == 0)
+        if (Interlocked.Exchange(ref _isRemoved, 1) != 0)
+        {
+            return;
+        }
+
+        if (_settings.IsReadReplica)
+        {
+            // A replica that has just applied its removal was in contact with the leader, so an operator removed it.
+            WantsToRejoin = Replica?.Status.IsRemoved != true && !Stopping.IsCancellationRequested;
+            NodeLog.ReadReplicaRemoved(_log, source, WantsToRejoin ? "joins again" : "stops");
+        }
+        else
         {
             NodeLog.RemovedFromCluster(_log, source);
-            BeginShutdown();
         }
+
+        BeginShutdown();
     }
 
     /// <summary>Halts the node after a fatal error: from now on it applies nothing and sends nothing. Later calls have no effect.</summary>
@@ -428,7 +482,18 @@ internal sealed class NodeHost : IAsyncDisposable
         Faults?.Dispose();
         _peerCertificates?.Dispose();
         ClientCertificates?.Dispose();
-        _directory?.Dispose();
+        using DataDirectory? directory = _directory;
+        if (_settings.IsReadReplica && Volatile.Read(ref _isRemoved) != 0 && directory?.Identity is not null)
+        {
+            try
+            {
+                directory.Erase();
+            }
+            catch (StorageIoException failure)
+            {
+                Fail(failure);
+            }
+        }
     }
 
     /// <summary>The configuration with client addresses filled in. It is rebuilt when the configuration or an address changes.</summary>

@@ -117,6 +117,16 @@ internal static partial class NodeLog
         "This node was removed from its cluster ({Source}). It stops. You can delete its data directory; its id is never used again")]
     public static partial void RemovedFromCluster(ILogger log, string source);
 
+    [LoggerMessage(2360, LogLevel.Warning, "This read replica was removed from its cluster ({Source}). It deletes its data, and {Next}")]
+    public static partial void ReadReplicaRemoved(ILogger log, string source, string next);
+
+    [LoggerMessage(2361, LogLevel.Warning,
+        "This node joined as a read replica, and stays one without --read-replica. To make it a voter, remove it and start it with an empty directory")]
+    public static partial void StaysReadReplica(ILogger log);
+
+    [LoggerMessage(2362, LogLevel.Warning, "This read replica could not leave its cluster ({Result}). The leader removes it after --read-replica-timeout")]
+    public static partial void CannotLeave(ILogger log, AdminResult result);
+
     [LoggerMessage(2308, LogLevel.Information, "Transferring leadership before stopping: {Result} (member {Member})")]
     public static partial void TransferredLeadership(ILogger log, RaftStore.Node.AdminResult result, RaftStore.Raft.NodeId member);
 

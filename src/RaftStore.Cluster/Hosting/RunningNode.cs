@@ -52,6 +52,11 @@ internal sealed class RunningNode : IDisposable
     /// <summary>The connections to the node's peers.</summary>
     public PeerTransport Transport { get; }
 
+    /// <summary>True for a read replica that has not applied its own addition yet. Its state is older than any client could expect, and may even predate the
+    /// cluster's users.</summary>
+    public bool IsNewReadReplica => Transport.Self.IsReadReplica && Replica.Status.AppliedConfiguration is var applied
+        && (ReferenceEquals(applied, Identity.InitialMembers) || applied.NextId <= Identity.Node);
+
     /// <summary>Recovers the node from disk and starts its threads.</summary>
     /// <param name="directory">The open data directory; the caller still owns it.</param>
     /// <param name="identity">The node's identity in a formed cluster.</param>
@@ -74,7 +79,7 @@ internal sealed class RunningNode : IDisposable
         {
             LogRecovery(log, identity, recovered, watch.ElapsedMilliseconds);
             Configuration members = recovered.Start.Initial.Configuration;
-            PeerIdentity self = new(identity.Cluster, identity.Node, identity.Name, settings.Advertise, settings.PeerAdvertise);
+            PeerIdentity self = new(identity.Cluster, identity.Node, identity.Name, settings.Advertise, settings.PeerAdvertise, identity.IsReadReplica);
             Replica? started = null;
             PeerTransport transport = new(self, () => Volatile.Read(ref started)?.Status.AppliedConfiguration ?? members,
                 member => AddressesOf(member, settings, findMoved), network.Limits, network.Sockets, network.Log);
@@ -133,14 +138,14 @@ internal sealed class RunningNode : IDisposable
     }
 
     /// <summary>The addresses to try for a member that may have moved: first from the configuration, then from <c>--cluster</c>, then from DNS. A wrong address
-    /// is harmless, because the handshake checks the cluster id and both node ids.</summary>
+    /// is harmless, because the handshake checks the cluster id and both node ids. A read replica that has moved tells its address when it connects.</summary>
     private static List<string> AddressesOf(Member member, ServerSettings settings, Func<string, IReadOnlyList<string>> findMoved) =>
     [
         .. settings.InitialMembers
             .Where(initialMember => string.Equals(initialMember.Name, member.Name, StringComparison.Ordinal))
             .Select(initialMember => initialMember.PeerAddress)
             .Prepend(member.PeerAddress)
-            .Concat(findMoved(member.Name))
+            .Concat(member.IsReadReplica ? [] : findMoved(member.Name))
             .Distinct(StringComparer.OrdinalIgnoreCase),
     ];
 
@@ -157,6 +162,7 @@ internal sealed class RunningNode : IDisposable
                 HeartbeatIntervalMs = settings.HeartbeatMs,
                 MinElectionTimeoutMs = settings.MinElectionTimeoutMs,
                 MaxElectionTimeoutMs = settings.MaxElectionTimeoutMs,
+                ReadReplicaTimeoutMs = settings.ReadReplicaTimeoutMs,
                 CatchUpBytes = budget.LogCacheBytes,
                 MaxUnappliedBytes = budget.UnappliedBytes,
             },

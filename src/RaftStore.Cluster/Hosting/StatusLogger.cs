@@ -184,7 +184,7 @@ internal sealed class StatusLogger : IDisposable
         NodeLog.MembersChanged(
             _log,
             string.Join(", ", members.Voters.Select(member => member.Name)),
-            members.Learners.IsEmpty ? "none" : string.Join(", ", members.Learners.Select(member => member.Name)),
+            members.Learners.IsEmpty ? "none" : string.Join(", ", members.Learners.Select(member => member.Name + (member.IsReadReplica ? " (read replica)" : ""))),
             members.IsJoint ? "; a change of voters is under way" : "",
             now.Term,
             now.AppliedIndex);

@@ -65,12 +65,21 @@ internal sealed record ServerSettings(FlagSet Flags)
     public bool IsReadReplica { get; init; } = Flags.Switch("read-replica",
         "With --join or --discover: this node joins as a read replica. It serves reads and watches, forwards writes, and never votes or leads.");
 
+    public bool LeavesOnStop { get; } = Flags.Switch("leave-on-stop",
+        "With --read-replica: when the node is stopped, it leaves the cluster and deletes its data. For a node whose disk does not outlive it.");
+
+    public long ReadReplicaTimeoutMs { get; } = Flags.Duration("read-replica-timeout", 10 * Minute, Second, 500 * Hour,
+        "While this node leads, it removes a read replica that has been silent for this long. If the replica returns, it joins again.");
+
     public string Zone { get; init; } = Flags.Text("zone", "NAME",
         "This node's failure domain, such as an availability zone or a rack: 1 to 63 letters, digits, '.', '_' or '-'. kvctl status then says which zone's "
         + "loss the cluster survives, and clients can read from their own zone.") ?? "";
 
     public int LeaderPriority { get; init; } = Flags.Number("leader-priority", 0, -MaxLeaderPriority, MaxLeaderPriority,
         "Leadership moves to a voter with the highest priority, once that voter has been healthy for a while.", "0");
+
+    public ImmutableArray<string> LeaderZones { get; } = Flags.List("leader-zones", "ZONE[,ZONE]",
+        "Sets --leader-priority from --zone, so that all nodes can have the same flags. The first zone has the highest priority; unlisted zones have 0.");
 
     public string Advertise { get; init; } = Flags.Text("advertise", "URL", "The URL of this node that clients are given.", "the first of --listen") ?? "";
 

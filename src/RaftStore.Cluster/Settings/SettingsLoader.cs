@@ -157,6 +157,16 @@ internal static class SettingsLoader
             throw given.Flags.Invalid("zone", $"is not a zone's name: {NodeName.Rule}.");
         }
 
+        if (!given.LeaderZones.IsEmpty && given.LeaderPriority != 0)
+        {
+            throw new SettingsException("--leader-zones sets the leader priority: leave out --leader-priority.");
+        }
+
+        if (given.LeavesOnStop && !given.IsReadReplica)
+        {
+            throw new SettingsException("--leave-on-stop needs --read-replica. To remove a voter, use kvctl member remove.");
+        }
+
         if (given.IsReadReplica && (!joins || given.BootstrapExpect > 0))
         {
             throw new SettingsException("--read-replica joins a running cluster: give --join or --discover, and leave out --cluster and --bootstrap-expect.");

@@ -49,7 +49,7 @@ internal sealed class MemberCertificateCheck(PeerTransport transport, PeerSocket
     {
         if (Environment.TickCount64 >= _nextRoundMs)
         {
-            IEnumerable<Member> others = transport.Newest.Members.Where(member => member.Id != transport.Self.Id);
+            IEnumerable<Member> others = transport.Newest.Members.Where(member => member.Id != transport.Self.Id && !member.IsReadReplica);
             _heard = [.. others.SelectMany(member => transport.AddressesOf(member).Select(address => Ask(member, address)).OfType<Configuration>().Take(1))];
 
             // A slow round can make a member's handshake time out. Cache the responses long enough for that member's next attempt to use them.

@@ -93,7 +93,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
             _newest = configuration;
             foreach (Member member in configuration.Members)
             {
-                if (member.Id != Self.Id)
+                if (Self.ConnectsTo(member))
                 {
                     Reach(member, isNonMember: false);
                 }

@@ -6,6 +6,8 @@ namespace RaftStore.Node.Corruption;
 
 /// <summary>Detects a corrupt state by comparing state hashes with the other members at equal applied indexes. If this node's state is corrupt, the node
 /// quarantines itself. Event loop only.</summary>
+/// <remarks>A read replica compares its state with the other members' states, but its own hash counts for nobody else. Otherwise corrupt replicas could outvote
+/// the voters, and silent replicas would delay every decision.</remarks>
 internal sealed class CorruptionChecker(LoopContext context, Applier applier) : LoopComponent
 {
     /// <summary>How often each member reports its hash, even if the hash has not changed. Periodic reports cover lost messages, new connections and idle
@@ -76,6 +78,16 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
             return;
         }
 
+        if (context.Core.Configuration.IsReadReplica(report.From))
+        {
+            if (report.WantsResponse && OwnAt(report.State.Index, store) is { } hash)
+            {
+                Send(report.From, new StateHash(report.State.Index, hash), wantsResponse: false);
+            }
+
+            return;
+        }
+
         HashVotes votes = VotesAt(report.State.Index);
         votes.Own ??= OwnAt(report.State.Index, store);
         votes.Add(report.From, report.State.Hash);
@@ -128,9 +140,10 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
     {
         HashVotes votes = VotesAt(state.Index);
         votes.Own = state.Hash;
+        bool isReadReplica = context.Core.Configuration.IsReadReplica(context.Self);
         foreach (Member member in context.Core.Configuration.Members)
         {
-            if (member.Id != context.Self)
+            if (member.Id != context.Self && (!isReadReplica || (wantsResponse && !member.IsReadReplica)))
             {
                 Send(member.Id, state, wantsResponse);
             }
@@ -166,7 +179,7 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
     private void Decide(long index)
     {
         bool isOver = context.NowMs >= _disputeEndsMs;
-        int members = context.Core.Configuration.Members.Length;
+        int members = context.Core.Configuration.Members.Count(member => !member.IsReadReplica || member.Id == context.Self);
         if (context.Divergence is not null || !VotesAt(index).TryDecide(index, members, isOver, out DivergenceReport? verdict))
         {
             return;

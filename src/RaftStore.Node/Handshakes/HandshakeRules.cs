@@ -8,7 +8,12 @@ namespace RaftStore.Node.Handshakes;
 /// <param name="Name">The node's unique name in the cluster.</param>
 /// <param name="ClientAddress">The advertised client URL.</param>
 /// <param name="PeerAddress">The advertised peer address, host:port.</param>
-public sealed record PeerIdentity(ClusterId Cluster, NodeId Id, string Name, string ClientAddress, string PeerAddress);
+/// <param name="IsReadReplica">True for a read replica.</param>
+public sealed record PeerIdentity(ClusterId Cluster, NodeId Id, string Name, string ClientAddress, string PeerAddress, bool IsReadReplica = false)
+{
+    /// <summary>True if this node keeps connections to the member. Read replicas have nothing to tell each other.</summary>
+    public bool ConnectsTo(Member member) => member.Id != Id && !(IsReadReplica && member.IsReadReplica);
+}
 
 /// <summary>Decides whether to accept a handshake. It does no I/O.</summary>
 public static class HandshakeRules
@@ -40,6 +45,7 @@ public static class HandshakeRules
         TargetId = target.Id.Value,
         TargetName = target.Name,
         Channel = ToHandshakeChannel(channel),
+        IsReadReplica = self.IsReadReplica,
         ClientAddress = self.ClientAddress,
         PeerAddress = self.PeerAddress,
     };
@@ -172,6 +178,12 @@ public static class HandshakeRules
         if (senderId.IsNone || senderId == self.Id || (sender is not null && !string.Equals(sender.Name, request.SenderName, StringComparison.Ordinal)))
         {
             return Refuse(self, HandshakeRefusal.Sender, $"cluster {self.Cluster} has no other member {request.SenderName} with the id {request.SenderId}");
+        }
+
+        // A node serves only a few unknown senders, and one of them may be the leader. A read replica can wait.
+        if (sender is null && request.IsReadReplica)
+        {
+            return Refuse(self, HandshakeRefusal.Forming, $"{self.Name} has not applied the entry that adds {request.SenderName} yet");
         }
 
         return request.Channel is HandshakeChannel.Control or HandshakeChannel.Bulk or HandshakeChannel.Snapshot

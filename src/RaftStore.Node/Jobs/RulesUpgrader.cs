@@ -7,7 +7,7 @@ namespace RaftStore.Node.Jobs;
 /// <see cref="NodeOptions.BootstrapRulesVersion"/>. Only an operator raises the version further, because doing so prevents a downgrade. Event loop
 /// only.</summary>
 /// <remarks>All members, learners included, must respond in the same round. Responses from earlier rounds do not count, because a member may have been
-/// downgraded since.</remarks>
+/// downgraded since. A read replica counts only if it responds.</remarks>
 internal sealed class RulesUpgrader(LoopContext context, PeerRpc rpc, JobProposer proposer) : LoopComponent
 {
     /// <summary>The interval between polls of the members. It is short so that a new cluster, which starts at rules version 1, is upgraded quickly.</summary>
@@ -75,7 +75,8 @@ internal sealed class RulesUpgrader(LoopContext context, PeerRpc rpc, JobPropose
     private void Raise(IReadOnlyDictionary<NodeId, RulesVersion> supported)
     {
         _isPolling = false;
-        RulesVersion common = context.Core.Configuration.Members.Select(each => supported.GetValueOrDefault(each.Id, RulesVersion.V1)).Append(_target).Min();
+        RulesVersion common = context.Core.Configuration.Members
+            .Select(each => supported.GetValueOrDefault(each.Id, each.IsReadReplica ? _target : RulesVersion.V1)).Append(_target).Min();
         if (common > context.Rules)
         {
             proposer.TryPropose(new UpgradeRulesCommand(common));

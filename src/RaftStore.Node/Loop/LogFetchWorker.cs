@@ -1,13 +1,14 @@
 namespace RaftStore.Node.Loop;
 
-/// <summary>Reads old log entries from disk for lagging followers, one piece at a time, in request order. The worker has its own thread, so that it blocks
-/// neither the event loop nor log writes. In a simulation, the simulator drives it.</summary>
+/// <summary>Reads old log entries from disk for lagging followers, one piece at a time, in request order. Read replicas come last. The worker has its
+/// own thread, so that it blocks neither the event loop nor log writes. In a simulation, the simulator drives it.</summary>
 public sealed class LogFetchWorker
 {
     private readonly object _gate = new();
-    private readonly Queue<LogFetchRequest> _requests = new();
+    private readonly PriorityQueue<LogFetchRequest, (bool IsForReadReplica, long Number)> _requests = new();
     private readonly LogReader _log;
     private readonly InputQueue _inputs;
+    private long _enqueued;
     private bool _isStopped;
 
     internal LogFetchWorker(LogReader log, InputQueue inputs)
@@ -61,7 +62,7 @@ public sealed class LogFetchWorker
         LogFetchRequest request;
         lock (_gate)
         {
-            if (!_requests.TryDequeue(out request))
+            if (!_requests.TryDequeue(out request, out _))
             {
                 return false;
             }
@@ -83,11 +84,11 @@ public sealed class LogFetchWorker
     }
 
     /// <summary>Queues a request from the core. The core has at most one pending request per follower.</summary>
-    internal void Enqueue(LogFetchRequest request)
+    internal void Enqueue(LogFetchRequest request, bool isForReadReplica)
     {
         lock (_gate)
         {
-            _requests.Enqueue(request);
+            _requests.Enqueue(request, (isForReadReplica, _enqueued++));
             Monitor.Pulse(_gate);
         }
     }

@@ -48,6 +48,10 @@ public sealed record HandshakeRequest
     /// <summary>The sender's peer address, host:port. The acceptor may not know this member yet.</summary>
     [ProtoMember(10), DefaultValue("")]
     public string PeerAddress { get; init; } = "";
+
+    /// <summary>True if the sender is a read replica.</summary>
+    [ProtoMember(20)]
+    public bool IsReadReplica { get; init; }
 }
 
 /// <summary>What a connection is for.</summary>

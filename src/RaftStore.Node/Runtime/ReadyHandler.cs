@@ -55,7 +55,11 @@ internal sealed class ReadyHandler(
             reads.IndexFailed(read);
         }
 
-        ready.LogFetchRequests.ForEach(logFetch.Enqueue);
+        foreach (LogFetchRequest fetch in ready.LogFetchRequests)
+        {
+            logFetch.Enqueue(fetch, context.Core.Configuration.IsReadReplica(fetch.Follower));
+        }
+
         foreach (NodeId peer in ready.SnapshotsWanted)
         {
             snapshots.Dispatcher.Wanted(peer);

@@ -11,6 +11,7 @@ internal sealed class LogRetention(LoopContext context, LogState log)
     // The last entry of each follower's installed snapshot. The follower continues from that entry, even if its match index is lower. NeededAfter drops removed
     // members, so the dictionary stays small.
     private readonly Dictionary<NodeId, long> _installed = [];
+    private (long Previous, long Newest) _snapshots;
     private long _releasedAfter;
     private long _nextReleaseMs;
 
@@ -31,7 +32,11 @@ internal sealed class LogRetention(LoopContext context, LogState log)
     }
 
     /// <summary>Purges the log up to an index covered by a durable snapshot, but keeps the entries that followers need.</summary>
-    public void Purge(long coveredIndex) => log.Purge(coveredIndex, NeededAfter());
+    public void Purge(long coveredIndex)
+    {
+        _snapshots = coveredIndex > _snapshots.Newest ? (_snapshots.Newest, coveredIndex) : _snapshots;
+        log.Purge(coveredIndex, NeededAfter());
+    }
 
     /// <summary>Releases retained log segments as soon as the followers have received their entries, without waiting for the next snapshot.</summary>
     public void ReleaseWhenDue(long coveredIndex)
@@ -64,7 +69,10 @@ internal sealed class LogRetention(LoopContext context, LogState log)
         foreach (MemberProgress member in members)
         {
             long has = InTransfer.TryGetValue(member.Id, out long coming) ? coming : Math.Max(member.MatchIndex, _installed.GetValueOrDefault(member.Id));
-            if (has >= log.BaseIndex)
+
+            // A read replica holds back only the log since the previous snapshot, and only while it receives entries.
+            bool isGivenUp = context.Core.Configuration.IsReadReplica(member.Id) && (member.IsSuspended || has < _snapshots.Previous);
+            if (has >= log.BaseIndex && !isGivenUp)
             {
                 index = Math.Min(index, has);
             }

@@ -97,7 +97,7 @@ internal sealed class SnapshotDispatcher(LoopContext context, LogState log, LogR
         CancelOtherTerms();
         _term = context.Core.Term;
         retention.InTransfer[peer] = index;
-        worker.Enqueue(new SendSnapshotJob(peer, _term, minIndex));
+        worker.Enqueue(new SendSnapshotJob(peer, _term, minIndex, context.Core.Configuration.IsReadReplica(peer)));
     }
 
     /// <summary>Ends transfers that began in another term, because the core no longer waits for them.</summary>

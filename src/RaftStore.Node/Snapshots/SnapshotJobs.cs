@@ -9,7 +9,8 @@ internal sealed record SaveSnapshotJob(KvReader Reader, SnapshotMetadata Metadat
 /// <summary>Send the newest snapshot to a follower.</summary>
 /// <param name="Term">The term in which this node leads.</param>
 /// <param name="MinIndex">The lowest index at which a snapshot is useful to the follower.</param>
-internal sealed record SendSnapshotJob(NodeId Peer, long Term, long MinIndex);
+/// <param name="IsForReadReplica">True if the transfer must yield to the transfers to other members.</param>
+internal sealed record SendSnapshotJob(NodeId Peer, long Term, long MinIndex, bool IsForReadReplica = false);
 
 /// <summary>A follower has acknowledged an offset in the snapshot file.</summary>
 internal sealed record ChunkAckJob(InstallSnapshotResponse Response);

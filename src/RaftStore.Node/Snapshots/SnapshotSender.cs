@@ -78,6 +78,9 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
 
     private long LengthBytes => File.Metadata.LengthBytes;
 
+    /// <inheritdoc cref="SendSnapshotJob.IsForReadReplica"/>
+    public bool IsForReadReplica { get; init; }
+
     /// <summary>True if the transfer should be abandoned.</summary>
     public bool HasTimedOut(long nowMs) => nowMs - _lastAckMs > SilentMs || nowMs - _lastProgressMs > StuckMs;
 

@@ -4,7 +4,8 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>All snapshots that this leader is sending. The followers take turns, one chunk each. Snapshot thread only.</summary>
+/// <summary>All snapshots that this leader is sending. The followers take turns, one chunk each. Read replicas get a chunk only while no
+/// other member can take one. Snapshot thread only.</summary>
 internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, SnapshotRateLimiter rate, InputQueue inputs)
 {
     private readonly List<SnapshotSender> _sends = [];
@@ -23,7 +24,7 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
             return;
         }
 
-        _sends.Add(new SnapshotSender(job.Peer, job.Term, file, options.SnapshotChunkBytes, nowMs));
+        _sends.Add(new SnapshotSender(job.Peer, job.Term, file, options.SnapshotChunkBytes, nowMs) { IsForReadReplica = job.IsForReadReplica });
     }
 
     public void Handle(InstallSnapshotResponse response, long nowMs)
@@ -112,11 +113,12 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
             }
         }
 
+        bool skipsReadReplicas = _sends.Exists(send => send is { CanSend: true, IsForReadReplica: false });
         for (int tried = 0; tried < _sends.Count && rate.IsOpen(nowMs); tried++)
         {
             SnapshotSender send = _sends[_turn++ % _sends.Count];
             _turn %= _sends.Count;
-            if (send.CanSend)
+            if (send.CanSend && !(skipsReadReplicas && send.IsForReadReplica))
             {
                 SendChunk(send, nowMs);
                 return true;

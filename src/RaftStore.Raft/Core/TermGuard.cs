@@ -31,7 +31,7 @@ internal sealed class TermGuard(CoreState state)
     /// node. Messages from a leader are accepted until that leader's removal is committed.</summary>
     public bool MayReceive(Message message, Role role) => message switch
     {
-        PreVoteRequest or VoteRequest => !state.Configuration.WasRemoved(message.From),
+        PreVoteRequest or VoteRequest => !state.Configuration.WasRemoved(message.From) && !state.IsReadReplica,
 
         // A removed member may still transfer its leadership and acknowledge its own removal. Its messages must not raise this node's term.
         _ when state.IsRemoved(message.From) => message.Term == state.Term && (message is TimeoutNow || role.ExpectsResponsesFrom(message.From)),

@@ -8,6 +8,9 @@ namespace RaftStore.Raft.Membership;
 /// <see cref="VoterIds"/> and a majority of <see cref="OutgoingIds"/>, the voters before the change. </remarks>
 public sealed class Configuration
 {
+    /// <summary>The most read replicas of a cluster. Each costs every voter six threads, and the leader one more send for each batch.</summary>
+    public const int MaxReadReplicas = 64;
+
     private readonly ImmutableArray<NodeId> _ids;
 
     /// <summary>Creates a configuration with voters only, as at bootstrap.</summary>
@@ -72,6 +75,9 @@ public sealed class Configuration
     /// <summary>True if <paramref name="id"/> is a non-voting member.</summary>
     public bool IsLearner(NodeId id) => IsMember(id) && !IsVoter(id);
 
+    /// <summary>True if <paramref name="id"/> is a learner that never gets a vote.</summary>
+    public bool IsReadReplica(NodeId id) => Find(id) is { IsReadReplica: true };
+
     /// <summary>True if <paramref name="id"/> is the only voter.</summary>
     public bool IsSoleVoter(NodeId id) => AllVoterIds.Length == 1 && AllVoterIds[0] == id;
 
@@ -132,6 +138,11 @@ public sealed class Configuration
             {
                 throw new ArgumentException($"Member {_ids[position]} occurs twice.");
             }
+        }
+
+        if (AllVoterIds.Any(IsReadReplica))
+        {
+            throw new ArgumentException("A read replica cannot be a voter.");
         }
 
         // Leaving members are not checked, because a replacement may have the same name.

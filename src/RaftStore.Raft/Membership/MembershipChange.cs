@@ -85,7 +85,7 @@ public enum MembershipStatus
     /// <summary>Another data directory has claimed the member's id.</summary>
     ClaimedByAnother,
 
-    /// <summary>The member is already a voter.</summary>
+    /// <summary>The member is already a voter, or is a read replica.</summary>
     NotALearner,
 
     /// <summary>The learner is too far behind, or does not respond.</summary>
@@ -97,7 +97,7 @@ public enum MembershipStatus
     /// <summary>No voter would remain.</summary>
     NoVoterLeft,
 
-    /// <summary>The configuration already has the maximum number of members.</summary>
+    /// <summary>The configuration already has the maximum number of members, or of read replicas.</summary>
     TooManyMembers,
 }
 

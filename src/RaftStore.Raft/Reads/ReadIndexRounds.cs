@@ -50,7 +50,8 @@ internal sealed class ReadIndexRounds
     }
 
     /// <summary>Starts a round when heartbeats are due, whether or not a read is waiting.</summary>
-    public void Broadcast(bool hasCommittedInTerm)
+    /// <param name="isForReads">True if the round only confirms reads. It then skips the read replicas, whose responses confirm nothing.</param>
+    public void Broadcast(bool hasCommittedInTerm, bool isForReads = false)
     {
         _reads.StartRound(hasCommittedInTerm ? _state.CommitIndex : null);
         _roundStartMs[_reads.Round % RememberedRounds] = _state.NowMs;
@@ -61,7 +62,10 @@ internal sealed class ReadIndexRounds
 
         foreach (Progress follower in _replicator.Followers)
         {
-            SendHeartbeat(follower, hasCommittedInTerm);
+            if (!(isForReads && follower.IsReadReplica))
+            {
+                SendHeartbeat(follower, hasCommittedInTerm);
+            }
         }
     }
 
@@ -74,7 +78,7 @@ internal sealed class ReadIndexRounds
             return false;
         }
 
-        Broadcast(hasCommittedInTerm);
+        Broadcast(hasCommittedInTerm, isForReads: true);
         return true;
     }
 

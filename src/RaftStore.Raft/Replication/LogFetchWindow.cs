@@ -9,11 +9,14 @@ internal sealed class LogFetchWindow(RaftOptions options)
     private RaftLog? _entries;
     private LogFetchRequest? _pending;
 
+    /// <summary>Bytes to read at a time.</summary>
+    public int FetchBytes { get; set; } = options.LogFetchBytes;
+
     /// <summary>Bytes held.</summary>
     public long Bytes => _entries?.UnappliedBytes ?? 0;
 
     /// <summary>True if the buffer is running low, so more entries should be prefetched.</summary>
-    public bool IsLow => Bytes < options.LogFetchBytes;
+    public bool IsLow => Bytes < FetchBytes;
 
     /// <summary>The fetched entries, starting with the batch at <paramref name="index"/>; null if that batch is not buffered. Earlier entries are
     /// released.</summary>
@@ -41,7 +44,7 @@ internal sealed class LogFetchWindow(RaftOptions options)
             return null;
         }
 
-        _pending = new LogFetchRequest(follower, term, notAfter, upTo, options.LogFetchBytes);
+        _pending = new LogFetchRequest(follower, term, notAfter, upTo, FetchBytes);
         return _pending;
     }
 

@@ -79,6 +79,12 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// <summary>The last entry of the newest snapshot that the follower reported as received; 0 for none.</summary>
     public long SnapshotIndex { get; set; }
 
+    /// <summary>True if the follower is a read replica.</summary>
+    public bool IsReadReplica { get; set; }
+
+    /// <summary>For a read replica: how long this leader has been running without a message from it, in milliseconds.</summary>
+    public long SilentMs { get; set; }
+
     /// <summary>A learner's progress towards promotion; null for a voter.</summary>
     public CatchUpTracker? CatchUp { get; set; }
 

@@ -11,6 +11,9 @@ namespace RaftStore.Raft.Replication;
 /// §3.5).</summary>
 internal sealed class Replicator
 {
+    /// <summary>A read replica that catches up from the log on disk gets this fraction of a voter's buffers, because many replicas may do so at once.</summary>
+    private const int ReadReplicaDivisor = 4;
+
     private readonly CoreState _state;
     private Progress[] _followers = [];
 
@@ -59,6 +62,8 @@ internal sealed class Replicator
                 Progress follower = Find(member.Id) ?? new Progress(member.Id, _state.Options, _state.Log.Last.Index + 1);
                 follower.CatchUp = configuration.IsVoter(member.Id) ? null : follower.CatchUp
                     ?? new CatchUpTracker(_state.Options, _state.Log.Last.Index, _state.NowMs);
+                follower.IsReadReplica = member.IsReadReplica;
+                follower.Fetched.FetchBytes = Math.Max(1, _state.Options.LogFetchBytes / (member.IsReadReplica ? ReadReplicaDivisor : 1));
                 followers.Add(follower);
             }
         }
@@ -105,24 +110,37 @@ internal sealed class Replicator
         return _outgoing.Length == 0 ? reached : Math.Min(reached, Reached(_outgoing, own, value));
     }
 
-    /// <summary>True if no member's log is full, or if a majority of the voters still has log space. A follower counts towards that majority only if it has
+    /// <summary>True if no voter's log is full, or if a majority of the voters still has log space. A follower counts towards that majority only if it has
     /// responded recently and is nearly caught up, because a lagging follower needs its free space to catch up.</summary>
     public bool HasCapacityOnMajority()
     {
         bool isAnyFull = !_state.Capacity.InLog;
         foreach (Progress follower in _followers)
         {
-            isAnyFull |= !follower.Capacity.InLog;
+            isAnyFull |= !follower.Capacity.InLog && _state.Configuration.IsVoter(follower.Id);
         }
 
         return !isAnyFull || ReachedByMajority(_state.Capacity.InLog ? 1 : 0, HasLogSpace) > 0;
     }
+
+    /// <summary>True for a read replica that could not use entries now: it is silent, or short of memory or disk space. No commit needs it, so the leader sends
+    /// it only heartbeats, and keeps nothing for it.</summary>
+    public bool IsSuspended(Progress follower) => follower.IsReadReplica && !(follower.Capacity.IsEnough && IsResponsive(follower));
+
+    /// <summary>True if the follower sent a message within the minimum election timeout.</summary>
+    public bool IsResponsive(Progress follower) => follower.LastContactMs >= 0 && _state.NowMs - follower.LastContactMs < _state.Options.MinElectionTimeoutMs;
 
     /// <summary>Sends every follower as much as its state and window allow.</summary>
     public void SendEntries()
     {
         foreach (Progress follower in _followers)
         {
+            if (IsSuspended(follower))
+            {
+                follower.Fetched.Clear();
+                continue;
+            }
+
             while (follower.CanSend && (follower.State == ProgressState.Probe || follower.NextIndex <= _state.Log.Last.Index))
             {
                 if (!TrySend(follower))
@@ -370,6 +388,11 @@ internal sealed class Replicator
     private bool TrySend(Progress follower)
     {
         if (LogFor(follower) is not { } log)
+        {
+            return false;
+        }
+
+        if (follower.IsReadReplica && log != _state.Log && follower.Inflight.Bytes > _state.Options.MaxInflightBytes / ReadReplicaDivisor)
         {
             return false;
         }

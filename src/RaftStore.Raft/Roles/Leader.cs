@@ -37,7 +37,7 @@ internal sealed class Leader : Role
         _noOpIndex = state.Log.Last.Index + 1;
     }
 
-    /// <summary>The last entry that every follower has.</summary>
+    /// <summary>The last entry that every follower has. A read replica counts only while it gets its entries from memory.</summary>
     public long ReplicatedIndex
     {
         get
@@ -45,7 +45,10 @@ internal sealed class Leader : Role
             long index = State.Log.Last.Index;
             foreach (Progress follower in _replicator.Followers)
             {
-                index = Math.Min(index, follower.MatchIndex);
+                if (!follower.IsReadReplica || (follower.NextIndex > State.Log.Base.Index && !_replicator.IsSuspended(follower)))
+                {
+                    index = Math.Min(index, follower.MatchIndex);
+                }
             }
 
             return index;
@@ -304,6 +307,7 @@ internal sealed class Leader : Role
             members.Add(new MemberProgress(member.Id, follower.MatchIndex, follower.State, contactMs, follower.AppliedIndex, _membership.IsCaughtUp(follower))
             {
                 Capacity = follower.Capacity,
+                IsSuspended = _replicator.IsSuspended(follower),
             });
         }
 

@@ -9,10 +9,17 @@ namespace RaftStore.Raft.Roles;
 /// up.</summary>
 internal sealed class MembershipChanger(CoreState state, Replicator replicator)
 {
+    private long _tickMs = state.NowMs;
+
+    // A read replica that has been silent for too long, as of the last tick.
+    private Progress? _expired;
+
     private Configuration Current => state.Configuration;
 
     /// <summary>True if no change is in progress: the active configuration is committed and not joint.</summary>
     private bool IsSettled => !Current.IsJoint && state.ConfigurationIndex <= state.CommitIndex;
+
+    private bool HasMaxReadReplicas => Current.Learners.Count(learner => learner.IsReadReplica) >= Configuration.MaxReadReplicas;
 
     /// <summary>Computes the configuration that results from a requested change.</summary>
     /// <param name="hasCommittedInTerm">Whether an entry of the leader's term is committed.</param>
@@ -39,7 +46,8 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
         };
     }
 
-    /// <summary>The next automatic change: leaving a committed joint configuration, or promoting a learner. Null if there is none.</summary>
+    /// <summary>The next automatic change: leaving a committed joint configuration, promoting a learner, or removing a silent read replica. Null if
+    /// there is none.</summary>
     public Configuration? NextAutomaticChange(bool hasCommittedInTerm)
     {
         if (!hasCommittedInTerm || state.ConfigurationIndex > state.CommitIndex)
@@ -60,15 +68,23 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
             }
         }
 
-        return null;
+        return _expired is { } silent && Current.IsMember(silent.Id) ? Current.WithoutLearner(silent.Id) : null;
     }
 
-    /// <summary>Called at every tick: measures whether learners keep up.</summary>
+    /// <summary>Called at every tick: measures whether learners keep up, and how long read replicas have been silent.</summary>
     public void Tick()
     {
+        // While this process is frozen, it hears nobody. That time does not count as a replica's silence.
+        long elapsedMs = Math.Min(state.NowMs - _tickMs, state.Options.HeartbeatIntervalMs);
+        (_tickMs, _expired) = (state.NowMs, null);
         foreach (Progress follower in replicator.Followers)
         {
             follower.CatchUp?.Tick(follower, state.Log.Last.Index, state.NowMs);
+            if (follower.IsReadReplica && Current.IsMember(follower.Id))
+            {
+                follower.SilentMs = replicator.IsResponsive(follower) ? 0 : follower.SilentMs + elapsedMs;
+                _expired ??= follower.SilentMs >= state.Options.ReadReplicaTimeoutMs ? follower : null;
+            }
         }
     }
 
@@ -95,7 +111,7 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
             }
         }
 
-        if (Current.Members.Length >= ConfigurationCodec.MaxMembers)
+        if (Current.Members.Length >= ConfigurationCodec.MaxMembers || (add.IsReadReplica && HasMaxReadReplicas))
         {
             return (MembershipStatus.TooManyMembers, null, NodeId.None);
         }
@@ -119,7 +135,7 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
             return (MembershipStatus.NoSuchMember, null, promote.Id);
         }
 
-        if (!Current.IsLearner(promote.Id))
+        if (!Current.IsLearner(promote.Id) || learner.IsReadReplica)
         {
             return (MembershipStatus.NotALearner, null, promote.Id);
         }
@@ -179,6 +195,11 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
             return (MembershipStatus.NotALearner, null, member.Replaces.IsNone ? member.Id : member.Replaces);
         }
 
+        if (update.MakesReadReplica && !member.IsReadReplica && HasMaxReadReplicas)
+        {
+            return (MembershipStatus.TooManyMembers, null, update.Id);
+        }
+
         foreach (Member other in Current.Members)
         {
             if (other.Id != update.Id && other.Id != member.Replaces && other.Replaces != update.Id
@@ -208,6 +229,5 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
     // True if a majority of these voters respond. Without that majority, the change might commit but the cluster would then be stuck.
     private bool CanCommit(NodeId[] voters) => voters.Count(IsResponsive) >= Majority.Of(voters.Length);
 
-    private bool IsResponsive(NodeId voter) => voter == state.Id
-        || (replicator.Find(voter) is { LastContactMs: >= 0 } follower && state.NowMs - follower.LastContactMs < state.Options.MinElectionTimeoutMs);
+    private bool IsResponsive(NodeId voter) => voter == state.Id || (replicator.Find(voter) is { } follower && replicator.IsResponsive(follower));
 }

@@ -99,7 +99,9 @@ internal abstract class Role(CoreState state)
         {
             // The node is not allowed to campaign, or its disk is stuck and could not persist its vote. A new term would be useless.
             State.Election.Reset();
-            return this;
+
+            // A campaign would forget the silent leader. A read replica must do that too, so that its clients learn that it is cut off.
+            return State.IsReadReplica && !LeaderId.IsNone ? new Follower(State) : this;
         }
 
         if (State.Configuration.IsSoleVoter(State.Id))

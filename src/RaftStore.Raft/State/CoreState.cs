@@ -55,6 +55,9 @@ internal sealed class CoreState
     /// <summary>True if this node has a vote in the active configuration.</summary>
     public bool IsVoter => Configuration.IsVoter(Id);
 
+    /// <summary>True if this node is a read replica in the active configuration.</summary>
+    public bool IsReadReplica => Configuration.IsReadReplica(Id);
+
     /// <summary>True if this node may campaign: it is a voter, or it might be the only node that can win an election. A non-voter that campaigns does not count
     /// its own vote; if elected, it transfers leadership as soon as it can.</summary>
     public bool MayCampaign => MayLead && (IsVoter || IsLeaving || IsLastResort);
@@ -64,7 +67,8 @@ internal sealed class CoreState
 
     // A learner campaigns as a last resort, after a long time without a leader. Suppose a voter's log contains the learner's uncommitted promotion. That voter
     // needs the learner's vote, but does not get it if the learner's log is newer. The voters may then be unable to elect a leader.
-    private bool IsLastResort => IsLongWithoutLeader && ConfigurationIndex > 0 && Configuration.IsLearner(Id);
+    // No log can contain a read replica's promotion, so no election ever needs a read replica.
+    private bool IsLastResort => IsLongWithoutLeader && ConfigurationIndex > 0 && Configuration.IsLearner(Id) && !IsReadReplica;
 
     public HardState HardState { get; private set; }
 

@@ -37,6 +37,7 @@ internal sealed class NodeStateMiddleware(RequestDelegate next, NodeService node
             (null, _) => isStopping ? OutcomeMapper.ShuttingDown() : new Problem(ProblemType.Forming, node.PhaseDetail),
             ({ Divergence: not null }, RequiredNodeState.Serving) => OutcomeMapper.Diverged(),
             ({ Loading: not null }, RequiredNodeState.Serving) => OutcomeMapper.Loading(),
+            (_, RequiredNodeState.Serving) when node.IsNewReadReplica => OutcomeMapper.NewReadReplica(),
             _ => isStopping && !policy.IsEtcd ? OutcomeMapper.ShuttingDown() : null,
         };
     }

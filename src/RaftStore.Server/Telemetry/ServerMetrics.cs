@@ -49,7 +49,11 @@ internal sealed class ServerMetrics(
         Member("raftstore_raft_first_index", "The first log entry kept in memory for followers that are behind.", () => node.Status.FirstIndex);
         Member("raftstore_raft_snapshot_index", "The last entry in the latest durable snapshot.", () => node.Status.SnapshotIndex);
         Member("raftstore_raft_members", "Voters in the current configuration.", () => node.Status.Configuration.Voters.Length);
-        Member("raftstore_raft_learners", "Learners in the current configuration.", () => node.Status.Configuration.Learners.Length);
+        Member("raftstore_raft_learners", "Learners in the current configuration, without the read replicas.",
+            () => node.Status.Configuration.Learners.Count(learner => !learner.IsReadReplica));
+        Member("raftstore_raft_read_replicas", "Read replicas in the current configuration.",
+            () => node.Status.Configuration.Learners.Count(learner => learner.IsReadReplica));
+        Member("raftstore_read_replica", "1 if this node is a read replica.", () => Flag(node.IsReadReplica));
         Member("raftstore_raft_staleness_seconds", "The maximum staleness of a read on this node. Missing until a leader has contacted the node.",
             () => node.Status.FreshAsOfMs is >= 0 and long freshMs ? Math.Max(0, node.Clock.NowMs - freshMs) / 1e3 : null);
         Member("raftstore_raft_quorum_round_trip_seconds", "A voter's shortest round trip to a quorum in the last 3 s, in steps of about 10 ms.",

@@ -99,9 +99,9 @@ internal sealed class BackupScheduler
     private int PollMs => Math.Clamp(6 * _settings.BackupArchiveIntervalMs, 3000, 60_000);
 
     /// <summary>How long a follower waits for the leader to do overdue backup work before doing the work itself. The delay differs per member, so that only one
-    /// follower takes over.</summary>
-    private long GraceMs =>
-        _settings.BackupArchiveIntervalMs + PollMs + (PollMs / 3 * _host.Members!.Members.Count(member => member.Id.Value < _host.Id.Value));
+    /// follower takes over. Read replicas come last.</summary>
+    private long GraceMs => _settings.BackupArchiveIntervalMs + PollMs
+        + (PollMs / 3 * _host.Members!.Members.Count(member => (member.IsReadReplica, member.Id.Value).CompareTo((_host.IsReadReplica, _host.Id.Value)) < 0));
 
     /// <summary>Returns the state. A follower first lists the target, unless it has just done so.</summary>
     public async Task<BackupStatus> DescribeAsync()

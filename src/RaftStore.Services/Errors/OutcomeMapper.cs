@@ -31,6 +31,9 @@ internal static class OutcomeMapper
     public static Problem Loading()
         => new(ProblemType.NotCaughtUp, "This node is loading a snapshot and has no data to serve yet. Ask another node; /v1/status shows the progress.");
 
+    /// <summary>The error of a read replica that has joined, but has not caught up yet.</summary>
+    public static Problem NewReadReplica() => new(ProblemType.NotCaughtUp, "This read replica is still copying the store. Ask another node, or try again.");
+
     /// <summary>The error for a read whose revision was compacted before the response began.</summary>
     public static Problem Of(RevisionCompactedException lost) => new(ProblemType.Compacted, $"{lost.Message} Start again.");
 

@@ -14,8 +14,10 @@ internal sealed class NodeQuota(NodeHost host, ServerSettings settings, ILogger<
 
     private long DeadlineMs => host.Clock.NowMs + settings.RequestTimeoutMs;
 
-    /// <summary>True if the store's size on this node plus <c>moreBytes</c> exceeds the quota.</summary>
-    public bool IsExceeded(int moreBytes) => settings.QuotaBytes > 0 && host.Replica?.View?.UsedBytes + moreBytes > settings.QuotaBytes;
+    /// <summary>True if the store's size on this node plus <c>moreBytes</c> exceeds the quota. Never true on a read replica, which must not stop the
+    /// cluster's writes.</summary>
+    public bool IsExceeded(int moreBytes) => settings.QuotaBytes > 0 && host.Replica?.View?.UsedBytes + moreBytes > settings.QuotaBytes
+        && !host.IsReadReplica;
 
     /// <summary>Rechecks <see cref="IsExceeded"/> on the newest state, in case keys were just deleted. If the store is full, makes it read-only.</summary>
     /// <returns>True if this node must reject the write. False if the write may fit or the store is read-only: the write is then proposed, because only the

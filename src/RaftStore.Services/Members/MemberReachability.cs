@@ -43,6 +43,15 @@ internal sealed class MemberReachability(NodeHost host)
             ? null : Refusal(EvaluateNew(probe.Node, added.Name, added.Instance, host.Cluster), added.Peer);
     }
 
+    /// <summary>Checks that the joining node <paramref name="added"/> may evict a read replica: it responds, and the replica does not.</summary>
+    public async ValueTask<Problem?> CheckEvictionAsync(NewMember added, Member replica)
+    {
+        Task<PeerProbeResult>? asking = replica.PeerAddress == added.Peer ? null : host.ProbeAsync(replica.PeerAddress, TimeoutMs);
+        return await CheckNewAsync(added) ?? (asking is not null && (await asking).Node is { } alive && IsMember(alive, replica.Id)
+            ? new Problem(ProblemType.MemberConflict, $"The read replica {replica.Name} is alive at {replica.PeerAddress}. Stop it, or choose another name.")
+            : null);
+    }
+
     /// <summary>Checks a member's new address. The member may be down, but its address must not belong to another node.</summary>
     public async ValueTask<Problem?> CheckMovedAsync(NodeId member, string peer)
     {

@@ -87,9 +87,28 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
             force ? null : () => replaces.IsNone ? _reachability.CheckNewAsync(added) : _reachability.CheckReplacementAsync(added, replaces));
     }
 
+    /// <summary>Handles a node's own request to join. First removes the dead read replicas that have the node's name or address. A replica holds no vote and
+    /// nothing that a commit relies on, so this needs no operator.</summary>
+    /// <param name="rejoins">True if the node may also replace a voter or a learner; see <see cref="RejoinAsync"/>.</param>
+    public async ValueTask<MemberOutcome> JoinAsync(ServiceCall call, NewMember added, bool rejoins, bool force)
+    {
+        // A replica's name passes only to another replica. Otherwise a forgotten flag would turn it into a voter.
+        foreach (Member lost in Members.Learners.Where(learner => learner is { IsReadReplica: true, Instance: not 0 } && learner.Instance != added.Instance
+            && (learner.Name == added.Name ? added.IsReadReplica : learner.PeerAddress == added.Peer)))
+        {
+            MemberOutcome removed = await ChangeAsync(call, new MemberRemoval(lost.Id, Force: false), () => _reachability.CheckEvictionAsync(added, lost));
+            if (removed.Problem is not null && removed.Outcome.Result != AdminResult.NoSuchMember)
+            {
+                return removed;
+            }
+        }
+
+        return await (rejoins ? RejoinAsync(call, added) : AddAsync(call, added, NodeId.None, force));
+    }
+
     /// <summary>Adds a node that may have lost its data directory. The node replaces any member with the same name and peer address. The node gets a new id,
     /// because it has lost the old member's votes and log.</summary>
-    public async ValueTask<MemberOutcome> RejoinAsync(ServiceCall call, NewMember added)
+    private async ValueTask<MemberOutcome> RejoinAsync(ServiceCall call, NewMember added)
     {
         // The check proves that the node at the member's address uses the new data directory, not the old one.
         Func<ValueTask<Problem?>> check = () => _reachability.CheckNewAsync(added);
@@ -129,6 +148,12 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
         if (permissions.Check(call) is { } forbidden)
         {
             return new MemberOutcome(default, Members, forbidden);
+        }
+
+        if (host.IsReadReplica && id != host.Id && Members.IsReadReplica(id))
+        {
+            return new MemberOutcome(default, Members, new Problem(ProblemType.MemberConflict,
+                "Read replicas have no connections to each other. Send this request to a voter, or to that replica."));
         }
 
         AdminOutcome outcome = await Replica.RepairAsync(id, trusts, Math.Min(DeadlineOf(call), host.Clock.NowMs + RepairWaitMs));

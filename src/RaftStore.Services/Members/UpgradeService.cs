@@ -36,7 +36,9 @@ internal sealed class UpgradeService(NodeHost host, Authorizer permissions, Serv
     /// <summary>Builds an error that lists the members that are not ready. Returns null if all members are ready.</summary>
     private static Problem? Refusal(Configuration members, IReadOnlyDictionary<NodeId, RulesVersion> supported, RulesVersion newest)
     {
-        string[] reasons = [.. members.Members.Where(member => supported.GetValueOrDefault(member.Id) != newest).Select(member =>
+        // A read replica that is down must not block the voters. If its build is too old, it stops at the upgrade's entry.
+        IEnumerable<Member> awaited = members.Members.Where(member => !member.IsReadReplica || supported.ContainsKey(member.Id));
+        string[] reasons = [.. awaited.Where(member => supported.GetValueOrDefault(member.Id) != newest).Select(member =>
             supported.TryGetValue(member.Id, out RulesVersion own) ? $"{member.Name} supports only version {own:D}" : $"{member.Name} does not respond")];
         return reasons.Length == 0 ? null : new Problem(ProblemType.MemberConflict,
             $"Every member must support rules version {newest:D}, but {string.Join(", and ", reasons)}. Upgrade, start or remove such members first.");

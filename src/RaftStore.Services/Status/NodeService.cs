@@ -28,6 +28,12 @@ internal sealed class NodeService(NodeHost host, ServerSettings settings)
     /// <inheritdoc cref="NodeHost.Members"/>
     public Configuration? Members => host.Members;
 
+    /// <inheritdoc cref="NodeHost.IsReadReplica"/>
+    public bool IsReadReplica => host.IsReadReplica;
+
+    /// <inheritdoc cref="NodeHost.IsNewReadReplica"/>
+    public bool IsNewReadReplica => host.IsNewReadReplica;
+
     /// <inheritdoc cref="NodeHost.Clock"/>
     public NodeClock Clock => host.Clock;
 
@@ -108,7 +114,7 @@ internal sealed class NodeService(NodeHost host, ServerSettings settings)
     public async Task CatchUpAsync(CancellationToken cancellationToken)
     {
         await host.WaitUntilStartedAsync(cancellationToken);
-        while (await ConfirmReadAsync(CatchUpTimeoutMs) is RefusalReason.Loading or RefusalReason.Overloaded)
+        while (await ConfirmReadAsync(CatchUpTimeoutMs) is RefusalReason.Loading or RefusalReason.Overloaded || IsNewReadReplica)
         {
             await Task.Delay(PollIntervalMs, cancellationToken);
         }

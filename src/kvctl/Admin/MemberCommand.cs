@@ -124,14 +124,16 @@ internal static class MemberCommand
     {
         var names = new Argument<string[]>("NAME") { Description = "The members that stay.", Arity = ArgumentArity.OneOrMore };
         var command = new Command("retain",
-            "Removes all members except the named ones. It removes nothing unless the named members are healthy voters. It is safe to repeat.") { names };
+            "Removes all members except the named ones and the read replicas. It removes nothing unless the named members are healthy voters. It is safe to "
+            + "repeat.")
+        { names };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             string[] staying = [.. session.Parsed.GetValue(names)!.Distinct()];
             ClusterStatus cluster = await GetClusterAsync(session, cancellationToken);
 
             // Unreachable members go first, so that every step keeps a quorum. The leader goes last, so that leadership moves only once.
-            ClusterMember[] leaving = [.. cluster.Members.Where(member => !staying.Contains(member.Name))
+            ClusterMember[] leaving = [.. cluster.Members.Where(member => !staying.Contains(member.Name) && member.ReadReplica != true)
                 .OrderBy(member => member.Healthy == true).ThenBy(member => member.Name == cluster.Leader)];
             string[] unfit = [.. staying.Except(cluster.Members.Where(member => member is { Role: "voter", Healthy: true }).Select(member => member.Name))];
             if (leaving.Length > 0 && (unfit.Length > 0 || staying.Length == 1))

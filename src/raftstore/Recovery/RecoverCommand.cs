@@ -31,13 +31,17 @@ internal static class RecoverCommand
             Description = "Give up the log entry with this index and all later ones, and list them. For an entry that stops every node.",
             HelpName = "INDEX",
         };
+        var useReplica = new Option<bool>("--from-read-replica")
+        {
+            Description = "Accept the directory of a read replica, and make that node the only voter. For when no voter's directory has survived.",
+        };
         RootCommand root = new(
             "Makes a new cluster with one member from a surviving data directory, after a cluster has lost a majority of its members for good, or cannot "
             + "apply an entry. Stop the node first. Run this with --dry-run on every surviving directory, and recover the one whose last entry has the "
             + "highest term, or the highest index if the terms are equal. The old data is kept in a subdirectory. Exit codes: 0 done, 2 bad argument, "
             + "3 data directory refused, 4 a write failed, 5 an entry cannot be applied.")
         {
-            data, dryRun, bump, before,
+            data, dryRun, bump, before, useReplica,
         };
         ParseResult parsed = root.Parse([.. arguments], new ParserConfiguration { ResponseFileTokenReplacer = null, EnablePosixBundling = false });
         if (parsed.Errors.Count > 0)
@@ -58,7 +62,7 @@ internal static class RecoverCommand
             throw new SettingsException($"{Name}: {NotANumber(parsed.GetValue(bump) < 0 ? bump : before)}");
         }
 
-        Recover(path, parsed.GetValue(bump), parsed.GetValue(before), parsed.GetValue(dryRun), output);
+        Recover(path, parsed.GetValue(bump), parsed.GetValue(before), parsed.GetValue(dryRun), parsed.GetValue(useReplica), output);
     }
 
     private static string NotANumber(Option option) => $"{option.Name} must be a whole number, 0 or more.";
@@ -74,7 +78,7 @@ internal static class RecoverCommand
             _ => parsed.Errors[0].Message,
         };
 
-    private static void Recover(string path, long? bump, long? beforeIndex, bool isDryRun, TextWriter output)
+    private static void Recover(string path, long? bump, long? beforeIndex, bool isDryRun, bool acceptsReadReplica, TextWriter output)
     {
         IFileSystem files = FileSystems.Default;
         if (!files.DirectoryExists(path))
@@ -84,6 +88,12 @@ internal static class RecoverCommand
         }
 
         using DataDirectory directory = DataDirectory.Open(files, path);
+        if (directory.Identity is { IsReadReplica: true } replica && !acceptsReadReplica)
+        {
+            throw new DataDirectoryException(path, -1, $"{replica.Name} is a read replica, and may be far behind the voters",
+                "Recover a voter's directory. If none has survived, add --from-read-replica");
+        }
+
         QuorumLossRecovery state = QuorumLossRecovery.Read(files, directory, beforeIndex ?? long.MaxValue);
         if (beforeIndex <= state.Snapshot.Index || beforeIndex > state.Last.Index)
         {

@@ -9,7 +9,7 @@ namespace RaftStore.Server.Api.Etcd;
 /// <summary>etcd's service <c>Cluster</c>. As in etcd, these responses have no revision.</summary>
 internal sealed class EtcdClusterService(NodeService node, KvService store, MemberService members, ServerSettings settings)
 {
-    /// <summary>Lists the members.</summary>
+    /// <summary>Lists the members. Read replicas are listed as learners, so that tools count no vote for them and auto-sync leaves them out.</summary>
     public async Task<MembersResponse> ListAsync(EtcdCall call, MemberListRequest request)
     {
         if (request.Linearizable && (await store.ReadAsync(call.Service, default)).Problem is { } refused)
@@ -30,7 +30,7 @@ internal sealed class EtcdClusterService(NodeService node, KvService store, Memb
         }
 
         // Allow only one learner: etcd tools rely on this limit to add members one at a time.
-        if (request.IsLearner && ToMessages(node.Members).Any(member => member.IsLearner))
+        if (request.IsLearner && node.Members.Learners.Any(learner => learner is { AutoPromote: false, IsReadReplica: false }))
         {
             throw EtcdErrors.Precondition("too many learner members in cluster");
         }
@@ -58,7 +58,12 @@ internal sealed class EtcdClusterService(NodeService node, KvService store, Memb
     public async Task<MembersResponse> PromoteAsync(EtcdCall call, MemberIdRequest request)
     {
         NodeId id = Find(request.Id);
-        MemberOutcome outcome = node.Members!.IsLearner(id)
+        if (node.Members!.IsReadReplica(id))
+        {
+            throw EtcdErrors.Precondition("can only promote a learner member, not a read replica");
+        }
+
+        MemberOutcome outcome = node.Members.IsLearner(id)
             ? await members.PromoteAsync(call.Service, id) : throw EtcdErrors.Precondition("can only promote a learner member");
         return outcome.Outcome.Result == Node.AdminResult.NotCaughtUp
             ? throw EtcdErrors.Precondition("can only promote a learner member which is in sync with leader") : ToResponse(Throw(outcome));

@@ -15,11 +15,12 @@ internal sealed class EtcdInterceptor(NodeService node, ServerSettings settings)
     private readonly Lock _gate = new();
     private Task _leaderLost = Task.CompletedTask;
 
-    /// <summary>Checks a call when it begins. As in etcd, a permanent learner rejects everything but status calls and serializable reads.</summary>
+    /// <summary>Checks a call when it begins. As in etcd, a permanent learner rejects everything but status calls and serializable reads. A read
+    /// replica serves every call.</summary>
     public void Check(HttpContext context, object request)
     {
         if (request is not (EmptyRequest or RangeRequest { Serializable: true }) && node.Members is { } members && members.IsLearner(node.Id)
-            && members.Find(node.Id) is { AutoPromote: false })
+            && members.Find(node.Id) is { AutoPromote: false, IsReadReplica: false })
         {
             throw EtcdErrors.IsLearner();
         }

@@ -92,7 +92,8 @@ internal sealed class HealthEndpoints(NodeService node, CommonHeaders common, Se
     }
 
     private string? CheckState() => !node.IsStarted ? node.PhaseDetail : node.Status.Loading is { } loading
-        ? FormattableString.Invariant($"loading a snapshot: {loading.LoadedBytes >> 20} of {loading.LengthBytes >> 20} MiB") : null;
+        ? FormattableString.Invariant($"loading a snapshot: {loading.LoadedBytes >> 20} of {loading.LengthBytes >> 20} MiB")
+        : node.IsNewReadReplica ? "this read replica is still copying the store" : null;
 
     private async ValueTask<string?> CheckReadAsync() => !node.IsStarted
         ? node.PhaseDetail : OutcomeMapper.OfRead(await node.ConfirmReadAsync(ConfirmTimeoutMs))?.Detail;

@@ -114,8 +114,8 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
 
         (AddMemberRequest body, Problem? invalid) = await bodies.ReadJsonAsync<AddMemberRequest>(context, request);
         NewMember added = default!;
-        return invalid ?? MembersJson.Validate(body, out added) ?? Respond(context, await (body.Rejoin == true && replaces.IsNone
-            ? members.RejoinAsync(request.Call, added) : members.AddAsync(request.Call, added, replaces, force)));
+        return invalid ?? MembersJson.Validate(body, out added) ?? Respond(context, await (added.Instance != 0 && replaces.IsNone
+            ? members.JoinAsync(request.Call, added, body.Rejoin == true, force) : members.AddAsync(request.Call, added, replaces, force)));
     }
 
     private Problem? Respond(HttpContext context, MemberOutcome outcome) =>
