@@ -8,6 +8,9 @@
 #   --quick          small defaults, to try the script in under a minute
 #   --dotnet-clients instead compares RaftStore.Client with dotnet-etcd on etcd,
 #                    in about a minute. Takes only --rounds and --seconds
+#   --read-replicas  instead measures the leader's CPU per put, with and without
+#                    watchers on three read replicas, in about two minutes. Uses
+#                    --watchers (10000), --rates (500), --rounds and --seconds
 #   --out DIR        where the results go (bench/results)
 #   --keys N         keys in the filled store (1000000)
 #   --clients LIST   clients of the closed loop (1,64,256)
@@ -25,6 +28,7 @@ set -euo pipefail
 source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 
 out=$REPO/bench/results keys=1000000 clients=1,64,256 rates=500,1000,2000,4000,8000,16000 watchers=1,10,100,1000 rounds=3 seconds=1.5
+[[ " $* " != *" --read-replicas "* ]] || watchers=10000 ETCD=none
 # A trial must not overwrite the published results.
 [[ " $* " != *" --quick "* ]] || out=$BUILD_DIR/bench-quick keys=5000 clients=1,64 rates=500,2000 watchers=1,10 rounds=1 seconds=0.2
 
@@ -34,6 +38,7 @@ while (($# > 0)); do
   case $1 in
     --quick) shift && continue ;;
     --dotnet-clients) mode=dotnet-clients && shift && continue ;;
+    --read-replicas) mode=read-replicas && shift && continue ;;
     --out) pattern='.+' wanted="a directory" ;;
     --keys) pattern='[1-9][0-9]{3,8}' wanted="a number from 1000" ;;
     --rounds) pattern=$NUMBER wanted="a number from 1" ;;
@@ -63,7 +68,7 @@ elif ! [[ $("$etcd" --version 2>/dev/null) =~ etcd\ Version:\ (([0-9]+)\.([0-9]+
 elif ((BASH_REMATCH[2] * 100 + BASH_REMATCH[3] < 305)); then
   die "$USAGE" "$etcd is etcd ${BASH_REMATCH[1]}, which is too old for a fair comparison."$'\n'"$install"$'\n'"ETCD=none measures RaftStore alone."
 fi
-[[ $mode == stores || -n $etcd ]] || die "$USAGE" "--dotnet-clients needs etcd."
+[[ $mode != dotnet-clients || -n $etcd ]] || die "$USAGE" "--dotnet-clients needs etcd."
 
 require_dotnet
 if [[ -z $server ]]; then

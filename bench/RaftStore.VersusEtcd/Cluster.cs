@@ -37,6 +37,9 @@ internal sealed class Cluster(Store store, string directory) : IDisposable
     /// <summary>The CPU time of all nodes together.</summary>
     public TimeSpan CpuTime => TimeSpan.FromTicks(Nodes.Sum(node => node.TotalProcessorTime.Ticks));
 
+    /// <summary>The CPU time of the node that <see cref="FindLeaderAsync"/> found.</summary>
+    public TimeSpan LeaderCpuTime => Running(_leader).TotalProcessorTime;
+
     private IEnumerable<Process> Nodes => Enumerable.Range(0, Store.NodeCount).Select(Running);
 
     /// <summary>Client 0 talks to the leader, so that the election does not decide a lone client's result. The others are spread evenly.</summary>

@@ -13,6 +13,7 @@ if (args is not [string json, string output, string dataRoot, string port, strin
 Settings settings = JsonSerializer.Deserialize<Settings>(json, Results.Json)!;
 int basePort = int.Parse(port, CultureInfo.InvariantCulture);
 Store[] stores = [Store.RaftStore(server, basePort), .. etcd.Length > 0 ? [Store.Etcd(etcd, basePort + Store.PortCount)] : Array.Empty<Store>()];
+stores = mode is ["read-replicas"] ? [stores[0], stores[0].ReadReplicas()] : stores;
 Cluster[] clusters = [.. stores.Select(store => new Cluster(store, Path.Combine(dataRoot, $"bench-{Environment.ProcessId}-{store.Name}")))];
 
 // The nodes have sessions of their own, so a Ctrl-C does not reach them.
@@ -35,6 +36,10 @@ try
     if (mode is ["dotnet-clients"])
     {
         await new ClientComparison(settings.Rounds, TimeSpan.FromSeconds(settings.Seconds)).RunAsync(raftStore: clusters[0], etcd: clusters[1]);
+    }
+    else if (mode is ["read-replicas"])
+    {
+        await new ReplicaWatchers(settings, voters: clusters[0], replicas: clusters[1]).RunAsync();
     }
     else
     {

@@ -21,6 +21,12 @@ internal sealed record Store(string Name, string Version, string[] Command, int 
         ]);
     }
 
+    /// <summary>Three read replicas of this store, on the ports after its own.</summary>
+    public Store ReadReplicas() => new("replicas", Version, Command, BasePort + PortCount, (store, node, data) =>
+    [
+        "--name", $"r{node}", "--data", data, "--listen", store.ClientUrl(node), "--peer-listen", store.Peer(node), "--join", ClientUrl(0), "--read-replica",
+    ]);
+
     // The quota is RaftStore's default; etcd's own, 2 GiB, would end a large run.
     public static Store Etcd(string path, int basePort) => new("etcd", VersionOf([path]), [path], basePort, (store, node, data) =>
     [

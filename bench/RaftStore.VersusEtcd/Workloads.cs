@@ -149,7 +149,8 @@ internal static class Workloads
         return recorder.Finish()[Metric.P50Ms];
     }
 
-    private static async Task<WatchResponse> NextAsync(IAsyncStreamReader<WatchResponse> stream)
+    /// <summary>The next response of a stream of watches, none of which may end.</summary>
+    public static async Task<WatchResponse> NextAsync(IAsyncStreamReader<WatchResponse> stream)
         => await stream.MoveNext() && !stream.Current.Canceled
             ? stream.Current
             : throw new IOException($"The store ended a watch. {stream.Current?.CancelReason}");

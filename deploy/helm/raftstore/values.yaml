@@ -3,6 +3,16 @@
 # The number of members: 1, 3, 5, 7 or 9. Change it with helm upgrade, not with kubectl scale.
 replicas: 3
 
+# Members that serve clients but never vote, behind the service NAME-read. See docs/read-replicas.md.
+readReplicas:
+  # 0 to 64. A replica's data is in an emptyDir, and each new pod copies the store from the leader.
+  count: 0
+  # Default: the same as "resources" below. A replica needs as much memory as a voter.
+  resources: {}
+  service:
+    type: ClusterIP
+    annotations: {}
+
 image:
   repository: raftstore
   # Default: the chart's appVersion.
@@ -45,6 +55,9 @@ spread:
   nodes: required
   # Equal numbers of pods in all zones. With "required", nodes without a zone label get no pod.
   zones: preferred
+
+# The zones in which the leader should run, the most preferred first. Needs Kubernetes 1.35, or see docs/kubernetes.md.
+leaderZones: []
 
 backup:
   # s3://BUCKET/PREFIX, or an absolute path at which claimName is mounted. Empty means no backups.

@@ -47,6 +47,7 @@ internal static class SettingsLoader
             InitialMembers = listed.IsEmpty ? [new InitialMember(given.Name, peerAdvertise)] : listed,
             AreInitialMembersGiven = !listed.IsEmpty,
             Join = join,
+            LeaderPriority = given.LeaderZones.IndexOf(given.Zone) is >= 0 and int place ? given.LeaderZones.Length - place : given.LeaderPriority,
             Discover = discover,
             Advertise = Advertise(flags, given.Advertise, listen, isAlone: !joins && listed.Length <= 1),
             PeerAdvertise = peerAdvertise,

@@ -174,6 +174,10 @@ internal sealed class ConfigurationInvariants
 
     private void NoteCommitted(Configuration before, Configuration now)
     {
+        SimAssert.That(!now.Members.Any(member => before.IsReadReplica(member.Id) && !member.IsReadReplica),
+            $"a read replica loses its role in {Describe(now)}");
+        _invariants.Coverage.Hit("read replica added", now.Learners.Count(learner => learner.IsReadReplica && !before.IsMember(learner.Id)));
+        _invariants.Coverage.Hit("read replica removed", before.Learners.Count(learner => learner.IsReadReplica && !now.IsMember(learner.Id)));
         _invariants.Coverage.Hit("learner promoted", now.Voters.Count(voter => before.IsLearner(voter.Id)));
         if (before.IsJoint && !now.IsJoint)
         {

@@ -12,6 +12,7 @@ internal sealed class MessageInvariants(ClusterInvariants invariants)
 
     public void Sent(SimulatedMachine sender, Message message)
     {
+        ReadReplicaInvariants.Sent(sender, message, invariants.Coverage);
         switch (message)
         {
             case VoteRequest request:

@@ -268,7 +268,14 @@ internal sealed class SimulatedMachine : IPeerTransport
         NodeOptions options = new()
         {
             Cluster = identity.Cluster,
-            Raft = new RaftOptions { Id = Id, Seed = _random.NextBits(), CatchUpBytes = _world.Profile.CatchUpBytes, LogFetchBytes = 4 << 10 },
+            Raft = new RaftOptions
+            {
+                Id = Id,
+                Seed = _random.NextBits(),
+                CatchUpBytes = _world.Profile.CatchUpBytes,
+                LogFetchBytes = 4 << 10,
+                ReadReplicaTimeoutMs = 3_000,
+            },
             SnapshotLogBytes = _world.Profile.SnapshotLogBytes,
             SnapshotChunkBytes = 4 << 10,
             LogReserveBytes = 32 << 10,

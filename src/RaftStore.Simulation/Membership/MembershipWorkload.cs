@@ -15,12 +15,15 @@ internal sealed class MembershipWorkload
     /// longest pause after which a leader could still be leader and process the queued request.</summary>
     private const long LingerUs = 3_000_000;
 
+    private const int MaxReadReplicas = 3;
+
     private readonly SimulatedWorld _world;
     private readonly ClusterInvariants _invariants;
     private readonly RandomStream _random;
     private readonly List<AdminOperation> _operations = [];
     private readonly List<JoiningNode> _joiners = [];
     private readonly List<SimulatedOperator> _operators = [];
+    private readonly HashSet<string> _readReplicas = new(StringComparer.Ordinal);
     private readonly MembershipRaceInjector _racing;
     private long _votersQuietFromUs = -1;
     private long _wipedUs = -LingerUs;
@@ -56,8 +59,16 @@ internal sealed class MembershipWorkload
         {
             _operators.ForEach(one => one.Begin());
             ScheduleWipe();
+            RandomStream replicas = new(_world.Seed, "read replicas");
+            for (long count = replicas.OneIn(3) ? replicas.Between(1, MaxReadReplicas) : 0; count > 0; count--)
+            {
+                ScheduleReadReplica(replicas);
+            }
         }
     }
+
+    /// <summary>True if the machines of this name run with <c>--read-replica</c>.</summary>
+    public bool IsReadReplica(string name) => _readReplicas.Contains(name);
 
     /// <summary>Records that an admin operation has started.</summary>
     public void Run(AdminOperation operation) => _operations.Add(operation);
@@ -115,6 +126,26 @@ internal sealed class MembershipWorkload
         _operations.Remove(operation);
         _votersQuietFromUs = operation.ChangesVoters ? _world.Events.NowUs + LingerUs : _votersQuietFromUs;
     }
+
+    // A replica needs rules version 5, which a cluster with an absent learner may never reach.
+    private void ScheduleReadReplica(RandomStream random) => _world.Events.After(random.Between(1, 2_000_000), () =>
+    {
+        if (_world.IsHealed)
+        {
+            return;
+        }
+
+        if (_world.DrawRunning(random)?.Replica!.View?.Rules >= RulesVersion.V5)
+        {
+            SimulatedMachine machine = _world.AddMachine();
+            _readReplicas.Add(machine.Name);
+            Join(machine, autoPromote: true, NodeId.None);
+        }
+        else
+        {
+            ScheduleReadReplica(random);
+        }
+    });
 
     private void ScheduleWipe()
     {

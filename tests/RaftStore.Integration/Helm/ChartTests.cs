@@ -55,6 +55,8 @@ public sealed class ChartTests : IAsyncDisposable
     [InlineData("insecure=true,backup.to=/backups", "backup.claimName")]
     [InlineData("insecure=true,backup.to=bucket", "backup")]
     [InlineData("insecure=true,backup.to=s3://bucket,restore.enabled=true", "replicas=1")]
+    [InlineData("insecure=true,readReplicas.count=65", "count")]
+    [InlineData("insecure=true,backup.to=s3://bucket,restore.enabled=true,replicas=1,readReplicas.count=1", "readReplicas.count=0")]
     public async Task Values_ThatCannotWork_AreRefused(string values, string advice)
     {
         Requires.Programs("helm");
@@ -103,6 +105,34 @@ public sealed class ChartTests : IAsyncDisposable
         await UpgradeAsync("replicas=5");
         await HasVotersAsync("1 2 6 7 8");
         Assert.Equal("kept", await KvctlAsync(4, "get", "k", "--consistency", "stale"));
+    }
+
+    [Fact]
+    public async Task ReadReplicas_ScaledUpAndDownInZones_ServeAndLeave()
+    {
+        await _kubernetes.StartAsync();
+        await _kubernetes.RunAsync(Guide("Install with TLS"));
+        await UpgradeAsync("'tls.secretName=raftstore-tls,leaderZones={b,c},readReplicas.count=1'");
+        await HasMembersAsync("voters' zones and priorities", "a: b:2 c:1",
+            member => member["readReplica"] is null ? $"{member["zone"]}:{member["leaderPriority"]}" : null);
+        await EnableUsersAsync();
+        await UpgradeAsync("readReplicas.count=3");
+        await HasMembersAsync("replicas' zones", "a b c", member => member["readReplica"] is null ? null : (string?)member["zone"]);
+        await _kubernetes.RunAsync("kubectl wait pdb/raftstore --for='jsonpath={.status.expectedPods}=3'");
+        string[] throughReplicas = ["--endpoints", $"https://raftstore-read.{TestKubernetes.Namespace}.svc:7400"];
+        await KvctlAsync(0, ["put", "k", "kept", .. throughReplicas]);
+        Assert.Equal("kept", await KvctlAsync(0, ["get", "k", .. throughReplicas]));
+
+        // The job that shrinks the voters must leave the replicas alone.
+        Assert.Equal("", await KvctlAsync(0, "member", "retain", "raftstore-0", "raftstore-1", "raftstore-2"));
+
+        // A replica dies, and its new pod has an empty directory and another address. Pods that are stopped leave the cluster.
+        _kubernetes.Kubelet.Crash("raftstore-read-0");
+        await _kubernetes.RunAsync("kubectl delete pod raftstore-read-0");
+        await UpgradeAsync("readReplicas.count=1");
+        await HasMembersAsync("replicas' ids", "7", member => member["readReplica"] is null ? null : (string?)member["id"]);
+        await UpgradeAsync("readReplicas.count=0");
+        await HasVotersAsync("1 2 3");
     }
 
     [Fact]
@@ -207,6 +237,15 @@ public sealed class ChartTests : IAsyncDisposable
         return Eventually.HoldsAsync($"the voters are {ids}", async () => (list = await TryKvctlAsync(0, "member", "list", "-o", "json")).Code == 0
             && string.Join(' ', JsonNode.Parse(list.Output)!["members"]!.AsArray()
                 .Select(member => (string?)member!["role"] == "voter" && (bool?)member["healthy"] == true ? member["id"] : "-")) == ids,
+            () => $"{list.Output}\n{_kubernetes.Kubelet.Logs}");
+    }
+
+    /// <summary>Waits until the members' descriptions, sorted and without nulls, are as expected.</summary>
+    private Task HasMembersAsync(string what, string expected, Func<JsonNode, string?> describe)
+    {
+        (int Code, string Output) list = default;
+        return Eventually.HoldsAsync($"the {what} are {expected}", async () => (list = await TryKvctlAsync(0, "member", "list", "-o", "json")).Code == 0
+            && string.Join(' ', JsonNode.Parse(list.Output)!["members"]!.AsArray().Select(member => describe(member!)).OfType<string>().Order()) == expected,
             () => $"{list.Output}\n{_kubernetes.Kubelet.Logs}");
     }
 

@@ -61,6 +61,10 @@ internal sealed class FakeKubelet : IAsyncDisposable
 
     private static string UidOf(JsonNode item) => (string)item["metadata"]!["uid"]!;
 
+    // As in the downward API, a missing label is empty.
+    private static string FieldOf(JsonNode pod, string path) => path.Split('\'') is ["metadata.labels[", string label, "]"]
+        ? (string?)pod["metadata"]!["labels"]![label] ?? "" : (string)path.Split('.').Aggregate(pod, (node, field) => node[field]!)!;
+
     private async Task RunAsync()
     {
         while (await _timer.WaitForNextTickAsync())
@@ -191,7 +195,7 @@ internal sealed class FakeKubelet : IAsyncDisposable
         {
             variables[(string)variable["name"]!] = variable["valueFrom"] is not { } source ? Expand(variable["value"]!)
                 : source["configMapKeyRef"] is { } map ? (string)(await _plane.GetAsync($"{Api}/configmaps/{map["name"]}"))["data"]![(string)map["key"]!]!
-                : (string)((string)source["fieldRef"]!["fieldPath"]!).Split('.').Aggregate(pod, (node, field) => node[field]!)!;
+                : FieldOf(pod, (string)source["fieldRef"]!["fieldPath"]!);
         }
 
         List<(string, string)> volumes = [];

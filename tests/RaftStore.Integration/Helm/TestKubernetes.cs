@@ -30,8 +30,8 @@ internal sealed class TestKubernetes : IAsyncDisposable
         // kubectl rewrites the kubeconfig in place. A controller that started meanwhile would read an empty file.
         await RunAsync($"kubectl config set-context --current --namespace {Namespace}");
 
-        // That plugin taints a new node until a kubelet reports.
-        await _plane.StartApiServerAsync(_store, "--disable-admission-plugins=TaintNodesByCondition");
+        // That plugin taints a new node until a kubelet reports. The feature gate is on by default since Kubernetes 1.35.
+        await _plane.StartApiServerAsync(_store, "--disable-admission-plugins=TaintNodesByCondition", "--feature-gates=PodTopologyLabelsAdmission=true");
         _plane.StartControllers("statefulset,job,endpointslice,disruption,persistentvolume-binder,pvc-protection");
         _plane.StartScheduler();
         foreach (string node in new[] { "a1", "a2", "b1", "b2", "c1", "c2" })

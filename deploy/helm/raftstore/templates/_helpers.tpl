@@ -1,6 +1,9 @@
+{{/* In a context with IsReadReplica, these helpers describe the read replicas instead of the voters. */}}
+
 {{/* The name of the StatefulSet and the client service. Kubernetes cannot create the pods of a StatefulSet whose name has more than 52 characters. */}}
 {{- define "raftstore.name" -}}
-{{ contains "raftstore" .Release.Name | ternary .Release.Name (print .Release.Name "-raftstore") | replace "." "-" | trunc 52 | trimSuffix "-" }}
+{{- $name := contains "raftstore" .Release.Name | ternary .Release.Name (print .Release.Name "-raftstore") | replace "." "-" }}
+{{- if .IsReadReplica }}{{ $name | trunc 47 | trimSuffix "-" }}-read{{ else }}{{ $name | trunc 52 | trimSuffix "-" }}{{ end }}
 {{- end }}
 
 {{/* The DNS name of the headless service. A pod's name is POD.THIS. */}}
@@ -15,7 +18,7 @@
 {{- define "raftstore.selector" -}}
 app.kubernetes.io/name: raftstore
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
-app.kubernetes.io/component: server
+app.kubernetes.io/component: {{ if .IsReadReplica }}read-replica{{ else }}server{{ end }}
 {{- end }}
 
 {{- define "raftstore.labels" -}}
@@ -95,7 +98,11 @@ securityContext:
 {{ include "raftstore.container" . }}
 env:
   - {name: POD_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+  {{- if not .IsReadReplica }}
   - {name: REPLICAS, valueFrom: {configMapKeyRef: {name: {{ include "raftstore.name" . }}, key: replicas}}}
+  {{- end }}
+  # Kubernetes copies this label from the node when it schedules the pod. Without the label, the member has no zone.
+  - {name: RAFTSTORE_ZONE, valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}}
   - {name: KVCTL_ENDPOINTS, value: "{{ include "raftstore.scheme" . }}://$(POD_NAME).{{ include "raftstore.peers" . }}:7400"}
   {{- include "raftstore.kvctlEnv" . | indent 2 }}
   {{- with .Values.extraEnv }}
@@ -116,4 +123,112 @@ volumeMounts:
   {{- if .Values.backup.claimName }}
   - {name: backups, mountPath: {{ quote .Values.backup.to }}}
   {{- end }}
+{{- end }}
+
+{{/* The flags that voters and read replicas have in common. */}}
+{{- define "raftstore.serverArgs" -}}
+{{- $name := include "raftstore.name" . }}
+{{- $peers := include "raftstore.peers" . }}
+{{- $scheme := include "raftstore.scheme" . -}}
+- --name=$(POD_NAME)
+# A subdirectory, because the root of a volume may hold other files, and other users may be able to read it.
+- --data=/var/lib/raftstore/data
+- --listen={{ $scheme }}://{{ .Values.listenAddress }}:7400
+- --advertise={{ $scheme }}://$(POD_NAME).{{ $peers }}:7400
+- --metrics-listen=http://{{ .Values.listenAddress }}:7401
+- --peer-listen={{ .Values.listenAddress }}:7500
+- --peer-advertise=$(POD_NAME).{{ $peers }}:7500
+{{- if .Values.insecure }}
+{{- $service := print $name "." .Release.Namespace }}
+{{- $hosts := list $name $service (print $service ".svc") (print $service ".svc." .Values.clusterDomain) }}
+- --insecure
+- --allowed-hosts={{ concat $hosts .Values.allowedHosts | join "," }}
+{{- else }}
+- --tls-cert=/etc/raftstore/tls/tls.crt
+- --tls-key=/etc/raftstore/tls/tls.key
+- --tls-client-ca=/etc/raftstore/tls/ca.crt
+- --tls-client-auth={{ .Values.tls.clientAuth }}
+- --peer-tls-cert=/etc/raftstore/tls/tls.crt
+- --peer-tls-key=/etc/raftstore/tls/tls.key
+- --peer-tls-ca=/etc/raftstore/tls/ca.crt
+{{- end }}
+{{- if .Values.membersTokenSecret }}
+- --join-token-file=/etc/raftstore/members/token
+{{- end }}
+{{- end }}
+
+{{- define "raftstore.portsAndProbes" -}}
+ports:
+  - {name: client, containerPort: 7400}
+  - {name: metrics, containerPort: 7401}
+  - {name: peer, containerPort: 7500}
+# /livez also passes while a node loads its data or has no quorum, so no startup probe is needed.
+livenessProbe:
+  httpGet: {path: /livez, port: metrics}
+  periodSeconds: 10
+  timeoutSeconds: 5
+  failureThreshold: 6
+# Three failures take longer than an election.
+readinessProbe:
+  httpGet: {path: /readyz, port: metrics}
+  periodSeconds: 2
+  timeoutSeconds: 2
+  failureThreshold: 3
+# Keep serving until the client service has stopped sending new connections to this pod.
+lifecycle:
+  preStop:
+    sleep: {seconds: 3}
+{{- end }}
+
+{{- define "raftstore.spread" -}}
+affinity:
+  podAntiAffinity:
+    {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (include "raftstore.selector" . | fromYaml)) }}
+    {{- if eq .Values.spread.nodes "required" }}
+    requiredDuringSchedulingIgnoredDuringExecution: {{- list $term | toYaml | nindent 6 }}
+    {{- else }}
+    preferredDuringSchedulingIgnoredDuringExecution: {{- list (dict "weight" 100 "podAffinityTerm" $term) | toYaml | nindent 6 }}
+    {{- end }}
+topologySpreadConstraints:
+  - topologyKey: topology.kubernetes.io/zone
+    maxSkew: 1
+    whenUnsatisfiable: {{ eq .Values.spread.zones "required" | ternary "DoNotSchedule" "ScheduleAnyway" }}
+    labelSelector:
+      matchLabels: {{- include "raftstore.selector" . | nindent 8 }}
+{{- end }}
+
+{{/* The service for clients, and the headless service that gives each pod a name. */}}
+{{- define "raftstore.services" -}}
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "raftstore.name" . }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels: {{- include "raftstore.labels" . | nindent 4 }}
+  {{- with .Values.service.annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  type: {{ .Values.service.type }}
+  selector: {{- include "raftstore.selector" . | nindent 4 }}
+  ports:
+    - {name: client, port: 7400, targetPort: client}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "raftstore.name" . }}-peers
+  namespace: {{ .Release.Namespace | quote }}
+  labels:
+    {{- include "raftstore.labels" . | nindent 4 }}
+    app.kubernetes.io/component: peers
+spec:
+  clusterIP: None
+  # The pods must find each other before they can become ready.
+  publishNotReadyAddresses: true
+  selector: {{- include "raftstore.selector" . | nindent 4 }}
+  ports:
+    - {name: client, port: 7400, targetPort: client}
+    - {name: metrics, port: 7401, targetPort: metrics}
+    - {name: peer, port: 7500, targetPort: peer}
 {{- end }}

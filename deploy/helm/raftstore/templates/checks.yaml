@@ -11,6 +11,10 @@
 {{- fail "A restore needs backup.to and replicas=1, because each pod would restore its own cluster. To scale up afterwards, set restore.enabled=false." }}
 {{- end }}
 
+{{- if and .Values.restore.enabled (.Values.readReplicas).count }}
+{{- fail "A restore creates a new cluster, which the present read replicas cannot follow. Set readReplicas.count=0 until the restore is done." }}
+{{- end }}
+
 {{- /* A removed member's data directory can never join again, so a new pod must not get that volume. */}}
 {{- $previous := include "raftstore.previousReplicas" . | int }}
 {{- $left := list }}
