@@ -19,6 +19,7 @@
 #   isolate I          cuts node I off from all others
 #   heal               ends all partitions and other faults; kvctl chaos has more
 #   add                adds a node, which becomes a voter once it has caught up
+#   add --read-replica adds a read replica, which never votes
 #   remove I           removes node I from the cluster; its process then exits
 #   replace I          kills node I and replaces it with an empty node. The old
 #                      data is deleted once the new node is a voter
@@ -36,7 +37,8 @@ source "$(dirname "${BASH_SOURCE[0]}")/lib.sh"
 verb=${1:-}
 [[ " ${*:-} " != *" --help "* && " ${*:-} " != *" -h "* ]] || verb=help
 case $verb in
-  down | status | heal | add | wipe) refuse_extra "$verb" 0 "${@:2}" ;;
+  add) [[ $* == "add --read-replica" ]] || refuse_extra "$verb" 0 "${@:2}" ;;
+  down | status | heal | wipe) refuse_extra "$verb" 0 "${@:2}" ;;
   kill | stop | start | pause | resume | isolate | remove | replace) refuse_extra "$verb" 1 "${@:2}" ;;
   up | logs) refuse_extra "$verb" 2 "${@:2}" ;;
   partition) ;;

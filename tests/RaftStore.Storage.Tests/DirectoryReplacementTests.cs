@@ -69,6 +69,31 @@ public sealed class DirectoryReplacementTests
             seen.Order(Comparer<ClusterId>.Create((left, right) => left.Value.CompareTo(right.Value))));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Erase_CrashAtAnyOperation_LeavesEverythingOrNothing(bool isPowerCut)
+    {
+        HashSet<bool> seen = [];
+        for (int operation = 1; operation <= 60; operation++)
+        {
+            CrashingFileSystem disk = new();
+            Make(disk, Root, DataDirectoryTests.Identity());
+            Crash(disk, operation, isPowerCut, new Random(operation), directory => directory.Erase());
+
+            bool isErased;
+            using (DataDirectory directory = DataDirectory.Open(disk, Root))
+            {
+                isErased = directory.Identity is null;
+            }
+
+            Assert.True(isErased ? !disk.Paths.Any(path => path.Contains("/wal/", StringComparison.Ordinal)) : Held(disk) != Coming);
+            seen.Add(isErased);
+        }
+
+        Assert.Equal(2, seen.Count);
+    }
+
     private static CrashingFileSystem Prepared(out byte[] oldIdentity)
     {
         CrashingFileSystem disk = new();

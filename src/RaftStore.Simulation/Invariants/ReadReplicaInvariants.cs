@@ -1,5 +1,6 @@
-using RaftStore.Raft.Protocol;
 using RaftStore.Raft.Replication;
+using RaftStore.Simulation.Machines;
+using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 

@@ -63,6 +63,7 @@ internal sealed class JoiningNode
         MembershipChange change = present is not null && (members.IsLearner(present.Id) || present.Instance == instance)
             ? new MemberUpdate(present.Id, _machine.Address, null, instance)
             : new LearnerAddition(_machine.Name, _machine.Address, string.Empty, _autoPromote, _replaces, instance);
+        change = change is LearnerAddition add && _membership.IsReadReplica(_machine.Name) ? add with { IsReadReplica = true } : change;
         _membership.Run(AdminOperation.Change(asked, change, TimeoutMs, outcome => OnResponse(change, outcome)));
     }
 

@@ -53,7 +53,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         CoordinationCheck coordination = new(options, load);
         CheckWorker[] workers = [.. Enumerable.Range(1, options.Clients).Select(number => new CheckWorker(options, load, number))];
         using FaultDriver faults = new(options, connections, session.Client, _clock, session.Io.Error);
-        using WatchEventChecker watch = new(session.Client, options.Prefix);
+        using WatchChecks watch = new(session, options.Prefix, members.Nodes);
         await watch.BeginAsync(cancellationToken);
         long durationUs = await DriveAsync(load, workers, coordination, faults, cancellationToken);
 
@@ -86,10 +86,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         Operation[] history = [.. workers.SelectMany(worker => worker.History).OrderBy(operation => operation.InvokedAt)];
         IReadOnlyList<string> missed = await watch.EndAsync(history, wasInterrupted ? TimeSpan.FromSeconds(2) : FinalReads.MaxTime);
         problems.AddRange(missed);
-        if (watch.Problem is { } unwatched)
-        {
-            problems.Add(unwatched);
-        }
+        problems.AddRange(watch.Problems);
 
         session.Note(string.Create(CultureInfo.InvariantCulture, $"check: looking for an order that explains all {history.Length} operations"));
         CheckResult result = LinearizabilityChecker.Check(history, new CheckOptions { UnitsPerSecond = UnitsPerSecond });

@@ -28,13 +28,12 @@ internal sealed class WatchEventChecker(RaftStoreClient client, string prefix) :
     /// <inheritdoc/>
     public void Dispose() => _stop.Dispose();
 
-    /// <summary>Starts the watch after the current revision.</summary>
-    public async Task BeginAsync(CancellationToken cancellationToken)
-    {
-        // The watch begins at a known revision, so that it cannot miss the first change of the run.
-        long revision = (await client.ListPageAsync(KeyRange.Prefix(prefix), cancellationToken: cancellationToken)).Revision;
-        _watching = Task.Run(() => WatchAsync(revision + 1), CancellationToken.None);
-    }
+    /// <summary>Reads the store's current revision.</summary>
+    public async Task<long> ReadRevisionAsync(CancellationToken cancellationToken) =>
+        (await client.ListPageAsync(KeyRange.Prefix(prefix), cancellationToken: cancellationToken)).Revision;
+
+    /// <summary>Starts the watch after a known revision, so that it cannot miss the first change of the run.</summary>
+    public void Begin(long revision) => _watching = Task.Run(() => WatchAsync(revision + 1), CancellationToken.None);
 
     /// <summary>Waits until the watch has seen the last acknowledged write, then stops the watch.</summary>
     /// <returns>The errors; empty if the events match the history.</returns>

@@ -31,6 +31,7 @@ internal static class ClusterCommand
         var tls = new Option<bool>("--tls") { Description = "Creates certificates for a new cluster, which then uses only TLS." };
         var node = new Argument<string?>("NODE") { Description = "A number (1), a name (n1), or leader.", Arity = ArgumentArity.ZeroOrOne };
         var groups = new Argument<string[]>("GROUP") { Description = "Nodes, separated by commas, such as 1,2." };
+        var readReplica = new Option<bool>("--read-replica") { Description = "The node joins as a read replica, and never votes." };
         var follow = new Option<bool>("-f") { Description = "Follows the log." };
 
         Command Verb(Command command, Func<ClusterManager, ParseResult, Task> run)
@@ -57,7 +58,8 @@ internal static class ClusterCommand
                 (cluster, parsed) => cluster.ChaosAsync(["partition", .. parsed.GetValue(groups) ?? []])),
             NodeVerb("isolate", "Cuts a node off from all others.", (cluster, number) => cluster.ChaosAsync("isolate", $"n{number}")),
             Verb(new("heal", "Ends all partitions and other faults."), (cluster, _) => cluster.ChaosAsync("heal")),
-            Verb(new("add", "Adds a node, which becomes a voter once it has caught up."), (cluster, _) => cluster.AddAsync()),
+            Verb(new("add", "Adds a node, which becomes a voter once it has caught up.") { readReplica },
+                (cluster, parsed) => cluster.AddAsync(parsed.GetValue(readReplica))),
             NodeVerb("remove", "Removes a node from the cluster, and deletes its data.", (cluster, number) => cluster.RemoveAsync(number)),
             NodeVerb("replace", "Replaces a node with an empty one. The old data is deleted once the new node is a voter.",
                 (cluster, number) => cluster.ReplaceAsync(number)),
@@ -78,7 +80,8 @@ internal static class ClusterCommand
         var cluster = new ClusterManager(io, kvctl, cancellationToken);
         try
         {
-            if (parsed.Tokens.FirstOrDefault(token => token is { Type: TokenType.Option, Value: not ("--tls" or "-f") }) is { } option)
+            if (parsed.Tokens.FirstOrDefault(token => token is { Type: TokenType.Option, Value: not ("--tls" or "-f" or "--read-replica") })
+                is { } option)
             {
                 throw new ClusterException($"{option.Value} does not apply to a local cluster; see kvctl cluster --help.", ExitCode.Usage);
             }

@@ -9,7 +9,7 @@ namespace RaftStore.Kvctl.LocalCluster;
 /// nI/              a node's data; nI.replaced/ while it is being replaced
 /// logs/nI.log
 /// run/formed       the cluster has been bootstrapped
-/// run/nI.pid       also nI.removed, nI.joins (it replaces a node) and nI.token (to join with)
+/// run/nI.pid       also nI.removed, nI.replica, nI.joins (it replaces a node) and nI.token (to join with)
 /// tls/             certificates; if it exists, the cluster uses only TLS
 /// </code></remarks>
 internal sealed partial class ClusterDirectory(string root)
@@ -40,6 +40,9 @@ internal sealed partial class ClusterDirectory(string root)
     /// <summary>The numbers of the nodes that have not been removed.</summary>
     public int[] Nodes => [.. Enumerable.Range(1, Size).Where(node => !File.Exists(RunFile(node, "removed")))];
 
+    /// <summary>The numbers of the nodes that are not read replicas.</summary>
+    public int[] Voters => [.. Nodes.Where(node => !IsReadReplica(node))];
+
     public string Endpoints => string.Join(',', Nodes.Select(ClientUrl));
 
     /// <summary>True if the first start failed and left only unused files: no node is running, and no node has data.</summary>
@@ -60,6 +63,8 @@ internal sealed partial class ClusterDirectory(string root)
     public string ClientUrl(int node) => $"{(CaFile is null ? "http" : "https")}://127.0.0.1:{ClientPort(node)}";
 
     public string PeerAddress(int node) => $"127.0.0.1:{PeerPort(node)}";
+
+    public bool IsReadReplica(int node) => File.Exists(RunFile(node, "replica"));
 
     /// <summary>Returns the node's process; null if it is stopped.</summary>
     public NodeProcess? Find(int node) => NodeProcess.Find(RunFile(node, "pid"));
@@ -93,8 +98,9 @@ internal sealed partial class ClusterDirectory(string root)
     {
         string tls = Path.Combine(TlsDirectory, $"n{node}");
         string[] token = File.Exists(RunFile(node, "token")) ? ["--join-token-file", RunFile(node, "token")] : [];
+        string[] role = IsReadReplica(node) ? ["--read-replica"] : [];
         string[] bootstrap = node > InitialSize || File.Exists(RunFile(node, "joins"))
-            ? ["--join", Endpoints, .. token]
+            ? ["--join", Endpoints, .. token, .. role]
             : ["--cluster", string.Join(',', Enumerable.Range(1, InitialSize).Select(member => $"n{member}={PeerAddress(member)}"))];
         string[] certificates = CaFile is not { } ca ? [] :
         [

@@ -54,11 +54,11 @@ internal sealed class ClusterManager
         {
             Plan(wanted ?? 3);
         }
-        else if (_cluster.Nodes.Length > wanted)
+        else if (_cluster.Voters.Length > wanted)
         {
             throw Refusal($"""
-                {_cluster.Root} holds a cluster of {_cluster.Nodes.Length}. To make it smaller, take nodes out one at a time:
-                  {_self} remove {_cluster.Nodes[^1]}
+                {_cluster.Root} holds a cluster of {_cluster.Voters.Length}. To make it smaller, take nodes out one at a time:
+                  {_self} remove {_cluster.Voters[^1]}
                 or start another one as well:
                   {OtherPorts} DATA_DIR={_cluster.Root}-{wanted} {_commandName} up {wanted}
                 """);
@@ -74,9 +74,9 @@ internal sealed class ClusterManager
         Array.ForEach(_cluster.Nodes, Launch);
         await WaitUntilReadyAsync(_cluster.Nodes);
         _cluster.MarkBootstrapped();
-        while (_cluster.Nodes.Length < wanted)
+        while (_cluster.Voters.Length < wanted)
         {
-            await AddNodeAsync();
+            await AddNodeAsync(isReadReplica: false);
         }
 
         _started = null;
@@ -235,11 +235,11 @@ internal sealed class ClusterManager
         return ForwardAsync(["--timeout", "3s", "chaos", .. args]);
     }
 
-    public async Task AddAsync()
+    public async Task AddAsync(bool isReadReplica)
     {
         Load();
         RequireRunning();
-        await AddNodeAsync();
+        await AddNodeAsync(isReadReplica);
         await ForwardAsync("status");
     }
 
@@ -267,7 +267,9 @@ internal sealed class ClusterManager
         if (!File.Exists(_cluster.RunFile(node, "joins")) || !Directory.Exists(oldData))
         {
             // The old node is killed only after the cluster has accepted the replacement. --force is needed because the old node may still be running.
-            _ = await QueryAsync(["--timeout", "30s", "member", "replace", $"n{node}", "--peer", _cluster.PeerAddress(node), "--force"])
+            // A read replica replaces its former member by itself.
+            string[] replace = ["--timeout", "30s", "member", "replace", $"n{node}", "--peer", _cluster.PeerAddress(node), "--force"];
+            _ = (_cluster.IsReadReplica(node) ? "" : await QueryAsync(replace))
                 ?? throw new ClusterException($"n{node} was not replaced; the reason is above. Its process and its data were left alone.");
             _cluster.Find(node)?.Kill();
             await WaitForExitAsync(KillTimeout, node);
@@ -567,15 +569,20 @@ internal sealed class ClusterManager
         }
     }
 
-    private async Task AddNodeAsync()
+    private async Task AddNodeAsync(bool isReadReplica)
     {
         int node = _cluster.Size < MaxNodes ? _cluster.Size + 1 : throw Refusal($"Nodes are numbered from 1 to {MaxNodes}, and all numbers have been used.");
         await RequireFreePortsAsync(node);
         await CreateJoinTokenAsync(node);
+        if (isReadReplica)
+        {
+            _cluster.Mark(node, "replica");
+        }
+
         _cluster.Size = node;
         _cluster.Save();
         await JoinAsync(node);
-        Say($"n{node} has joined and has a vote.");
+        Say(isReadReplica ? $"n{node} has joined as a read replica." : $"n{node} has joined and has a vote.");
     }
 
     /// <summary>With authentication on, a node needs a token to join.</summary>
@@ -603,11 +610,13 @@ internal sealed class ClusterManager
         writer.Write(token);
     }
 
-    /// <summary>Starts a node that joins the cluster, and waits until it is a voter and ready.</summary>
+    /// <summary>Starts a node that joins the cluster, and waits until it is ready and, unless it is a read replica, has a vote.</summary>
     private async Task JoinAsync(int node)
     {
         Launch(node);
-        for (var waited = Stopwatch.StartNew(); !await IsHealthyVoterAsync(node); await Task.Delay(5 * PollInterval, _cancellation))
+        bool isReplica = _cluster.IsReadReplica(node);
+        await (isReplica ? WaitUntilReadyAsync(node) : Task.CompletedTask);
+        for (var waited = Stopwatch.StartNew(); !isReplica && !await IsHealthyVoterAsync(node); await Task.Delay(5 * PollInterval, _cancellation))
         {
             if (_cluster.Find(node) is null)
             {

@@ -25,6 +25,9 @@ internal sealed class TestNode : IPeerTransport
 
     public NodeId Id { get; }
 
+    /// <summary>The members right after it was added; null to start with the initial members.</summary>
+    public Configuration? JoinedWith { get; init; }
+
     public MemoryFileSystem Disk { get; } = new();
 
     /// <summary>Whether it is running.</summary>
@@ -56,7 +59,9 @@ internal sealed class TestNode : IPeerTransport
         using DataDirectory directory = DataDirectory.Open(Disk, Directory);
         if (directory.Identity is null)
         {
-            directory.WriteIdentity(new NodeIdentity(TestCluster.ClusterId, Id, $"n{Id}", BootstrapPhase.Formed, _cluster.InitialMembers));
+            Configuration members = JoinedWith ?? _cluster.InitialMembers;
+            directory.WriteIdentity(
+                new NodeIdentity(TestCluster.ClusterId, Id, $"n{Id}", BootstrapPhase.Formed, members) { Instance = members.Find(Id)?.Instance ?? 0 });
         }
 
         RecoveredNode recovered = NodeRecovery.Recover(Disk, directory, directory.Identity!, _cluster.Wal, _cluster.NowMs, () => (_cluster.NowMs * 1000)

@@ -1,0 +1,72 @@
+using RaftStore.Kv;
+using RaftStore.Node.Tests.Harness;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+
+namespace RaftStore.Node.Tests.Membership;
+
+/// <summary>A read replica serves clients, and its troubles stay its own.</summary>
+public sealed class ReadReplicaTests
+{
+    [Fact]
+    public void ReadReplicas_AllCorruptInTheSameWay_DoNotOutvoteTheVoter()
+    {
+        TestCluster cluster = new(1);
+        TestNode voter = cluster.RunUntilLeader();
+        TestNode[] replicas = [Join(cluster), Join(cluster)];
+        Array.ForEach(replicas, replica => Tampering.Corrupt(cluster, replica));
+
+        cluster.RunUntil(() => replicas.All(replica => replica.Status.Divergence is not null), "the replicas are quarantined");
+        cluster.Run(5000);
+
+        Assert.Null(voter.Status.Divergence);
+        cluster.Await(voter.Replica.RepairAsync(replicas[0].Id, trusts: false, cluster.NowMs + 10_000));
+        cluster.RunUntil(() => replicas[0].Replica.View?.Hash == voter.Replica.View!.Hash, "the replica is repaired");
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void ReadReplica_FrozenOrShortOfMemory_HoldsBackNeitherLogNorQuota(bool isFrozen)
+    {
+        TestCluster cluster = new(3, segmentBytes: 32 << 10, keptBytes: 1 << 30, adjust: options => options with
+        {
+            Raft = new RaftOptions { Id = options.Raft.Id, Seed = options.Raft.Seed, CatchUpBytes = 0 },
+            SnapshotLogBytes = 128 << 10,
+            MemoryQuotaBytes = options.Raft.Id.Value <= 3 ? 1 << 30 : 16 << 10,
+        });
+        TestNode leader = cluster.RunUntilLeader();
+        TestNode replica = Join(cluster);
+        Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(replica, "k", "forwarded")).Certainty);
+        replica.IsPaused = isFrozen;
+        replica.Replica.ReportMemory(!isFrozen);
+        cluster.Run(1500);
+
+        while (leader.Status.SnapshotIndex == 0)
+        {
+            Assert.Equal(WriteCertainty.Applied, cluster.Await(cluster.Write(leader, "k", new string('v', 4000))).Certainty);
+        }
+
+        Assert.Equal("forwarded", TestCluster.Get(replica, "k"));
+        cluster.Await(cluster.Write(leader, "k", "last"));
+        replica.IsPaused = false;
+        replica.Replica.ReportMemory(false);
+        cluster.RunUntil(() => replica.Status.AppliedIndex == leader.Status.AppliedIndex, "the replica has caught up");
+        Assert.Equal(RefusalReason.None, cluster.Await(replica.Replica.ConfirmReadAsync(cluster.NowMs + 5000)));
+        Assert.Equal(("last", 1, 1 << 30),
+            (TestCluster.Get(replica, "k"), replica.Replica.Counters.SnapshotsInstalled, leader.Replica.View!.Limits.MemoryQuotaBytes));
+    }
+
+    private static TestNode Join(TestCluster cluster)
+    {
+        cluster.RunUntil(() => cluster.Leader.Replica.View!.Rules >= RulesVersion.V5, "the cluster can have read replicas");
+        NodeId id = cluster.Leader.Status.Configuration.NextId;
+        LearnerAddition addition = new($"n{id}", $"peer{id}:1", "", AutoPromote: true, NodeId.None, Instance: id.Value) { IsReadReplica = true };
+        Assert.Equal(AdminResult.Done, cluster.Await(cluster.Leader.Replica.ChangeMembershipAsync(addition, cluster.NowMs + 5000)).Result);
+        TestNode replica = new(cluster, id) { JoinedWith = cluster.Leader.Status.Configuration };
+        cluster.Nodes.Add(replica);
+        replica.Start();
+        cluster.RunUntil(() => replica.Status.AppliedIndex == cluster.Leader.Status.AppliedIndex, "the replica has caught up");
+        return replica;
+    }
+}
