@@ -125,7 +125,7 @@ internal static partial class NodeLog
     public static partial void StaysReadReplica(ILogger log);
 
     [LoggerMessage(2362, LogLevel.Warning, "This read replica could not leave its cluster ({Result}). The leader removes it after --read-replica-timeout")]
-    public static partial void CannotLeave(ILogger log, AdminResult result);
+    public static partial void CannotLeave(ILogger log, Node.AdminResult result);
 
     [LoggerMessage(2308, LogLevel.Information, "Transferring leadership before stopping: {Result} (member {Member})")]
     public static partial void TransferredLeadership(ILogger log, RaftStore.Node.AdminResult result, RaftStore.Raft.NodeId member);

@@ -1,3 +1,4 @@
+using RaftStore.Raft.Core;
 using RaftStore.Raft.Replication;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Tracing;
