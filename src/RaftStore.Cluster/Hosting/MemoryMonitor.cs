@@ -90,7 +90,11 @@ internal sealed class MemoryMonitor : IDisposable
     private void Log(long usedBytes)
     {
         NodeStatus status = _replica.Status;
-        if (_isLow)
+        if (_isLow && status.Configuration.IsReadReplica(status.Id))
+        {
+            NodeLog.ReadReplicaMemoryLow(_log, usedBytes, _budget.TotalBytes, status.Term, status.AppliedIndex);
+        }
+        else if (_isLow)
         {
             NodeLog.MemoryLow(_log, usedBytes, _budget.TotalBytes, status.Term, status.AppliedIndex);
         }

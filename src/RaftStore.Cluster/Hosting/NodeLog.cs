@@ -125,7 +125,12 @@ internal static partial class NodeLog
     public static partial void StaysReadReplica(ILogger log);
 
     [LoggerMessage(2362, LogLevel.Warning, "This read replica could not leave its cluster ({Result}). The leader removes it after --read-replica-timeout")]
-    public static partial void CannotLeave(ILogger log, Node.AdminResult result);
+    public static partial void CannotLeave(ILogger log, RaftStore.Node.AdminResult result);
+
+    [LoggerMessage(2363, LogLevel.Error,
+        "Memory is nearly used up: {UsedBytes} of {LimitBytes} bytes (term {Term}, applied index {AppliedIndex}). The leader sends this read replica no "
+        + "entries while that lasts. Restart it with as much --max-memory as the voters have")]
+    public static partial void ReadReplicaMemoryLow(ILogger log, long usedBytes, long limitBytes, long term, long appliedIndex);
 
     [LoggerMessage(2308, LogLevel.Information, "Transferring leadership before stopping: {Result} (member {Member})")]
     public static partial void TransferredLeadership(ILogger log, RaftStore.Node.AdminResult result, RaftStore.Raft.NodeId member);
