@@ -30,7 +30,7 @@ public sealed class BootstrapState
 
         // A formed node still responds to initial members that were offline. A forming node continues with its stored member list.
         bool hasOwnList = identity is not null && (identity.State == BootstrapPhase.Formed || discovery is not null);
-        _initialMembers = hasOwnList ? new Configuration(identity!.InitialMembers.Members) : configured;
+        _initialMembers = hasOwnList ? ListOf(identity!) : configured;
         if (identity is { State: BootstrapPhase.Forming })
         {
             discovery?.Pin(_initialMembers!);
@@ -140,6 +140,10 @@ public sealed class BootstrapState
             _member = _self with { Stage = NodeStage.Formed, Cluster = cluster, Id = id };
         }
     }
+
+    // The bootstrap protocol knows no roles, and its list must name this node. Other read replicas would only make the list long.
+    private static Configuration ListOf(NodeIdentity identity) => new(identity.InitialMembers.Members
+        .Where(member => !member.IsReadReplica || member.Id == identity.Node).Select(member => member with { IsReadReplica = false }));
 }
 
 /// <summary>What the caller of <see cref="BootstrapState.Handle"/> must do next.</summary>
