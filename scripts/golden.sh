@@ -88,6 +88,15 @@ round() {
   call root PUT "/v1/kv/long/$(printf '%05000d' "$1")" long
   call root POST /v3/auth/role/add '{"name":"system:node '"$1"'"}'
 
+  # Nested quotas, one of them on existing keys, and writes that fit, exceed, and fit only with their deletes.
+  call root PUT "/v1/quotas?prefix=ada/" '{"maxBytes":'"$1"'0000}'
+  call root PUT "/v1/quotas?prefix=ada/quota/$1/" '{"maxBytes":100,"maxKeys":2}'
+  call ada PUT "/v1/kv/ada/quota/$1/1" value "Idempotency-Key: quota-$1"
+  call ada PUT "/v1/kv/ada/quota/$1/[2-3]" value
+  call ada POST /v1/txn '{"encoding":"utf8","success":[{"put":{"key":"ada/quota/'"$1"'/4","value":"v"}},{"delete":{"key":"ada/quota/'"$1"'/1"}}]}'
+  call root PUT "/v1/quotas?prefix64=_w" '{"maxKeys":0}' "Idempotency-Key: binary-$1"
+  call root DELETE "/v1/quotas?prefix=ada/quota/$(($1 - 1))/"
+
   call ada POST /v1/auth/login '{"user":"ada","password":"secret"}'
   call root POST /v1/auth/tokens '{"name":"machine'"$1"'","roles":["ada"]}'
   call root PATCH /v1/cluster/settings '{"historyAge":"'"$1"'000h"}'

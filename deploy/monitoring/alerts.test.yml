@@ -270,6 +270,29 @@ tests:
               summary: a has used 90% of its quota, or is read-only.
               runbook_url: docs/runbooks.md#raftstorequotanearlyfull
 
+  - name: RaftStorePrefixQuotaNearlyFull
+    interval: 1m
+    input_series:
+      - { series: 'raftstore_prefix_quota_used_bytes{job="a", instance="n1", prefix="x/"}', values: 89x4 90x40 }
+      - { series: 'raftstore_prefix_quota_limit_bytes{job="a", instance="n1", prefix="x/"}', values: 100x45 }
+      - { series: 'raftstore_prefix_quota_used_bytes{job="a", instance="n1", prefix="y/"}', values: 1x45 }
+      - { series: 'raftstore_prefix_quota_limit_bytes{job="a", instance="n1", prefix="y/"}', values: 100x45 }
+      - { series: 'raftstore_prefix_quota_used_keys{job="a", instance="n1", prefix="y/"}', values: 8x4 10x40 }
+      - { series: 'raftstore_prefix_quota_limit_keys{job="a", instance="n1", prefix="y/"}', values: 10x45 }
+    alert_rule_test:
+      - { alertname: RaftStorePrefixQuotaNearlyFull, eval_time: 9m }
+      - alertname: RaftStorePrefixQuotaNearlyFull
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: { job: a, prefix: x/, severity: warning }
+            exp_annotations:
+              summary: The prefix 'x/' of a has used 90% of its quota.
+              runbook_url: docs/runbooks.md#raftstoreprefixquotanearlyfull
+          - exp_labels: { job: a, prefix: y/, severity: warning }
+            exp_annotations:
+              summary: The prefix 'y/' of a has used 90% of its quota.
+              runbook_url: docs/runbooks.md#raftstoreprefixquotanearlyfull
+
   - name: RaftStoreDiskFull
     interval: 1m
     input_series:

@@ -154,6 +154,18 @@ groups:
           summary: "{{ $labels.job }} has used 90% of its quota, or is read-only."
           runbook_url: docs/runbooks.md#raftstorequotanearlyfull
 
+      - alert: RaftStorePrefixQuotaNearlyFull
+        expr: >
+          max by (namespace, job, prefix) (
+            raftstore_prefix_quota_used_bytes / raftstore_prefix_quota_limit_bytes >= 0.9
+            or raftstore_prefix_quota_used_keys / raftstore_prefix_quota_limit_keys >= 0.9)
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "The prefix '{{ $labels.prefix }}' of {{ $labels.job }} has used 90% of its quota."
+          runbook_url: docs/runbooks.md#raftstoreprefixquotanearlyfull
+
       - alert: RaftStoreDiskFull
         expr: raftstore_log_has_space == 0
         for: 1m

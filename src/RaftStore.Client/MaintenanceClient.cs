@@ -2,7 +2,7 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace RaftStore.Client;
 
-/// <summary>Reads the cluster's status, and manages its settings, history and snapshots. Thread-safe.</summary>
+/// <summary>Reads the cluster's status, and manages its settings, quotas, history and snapshots. Thread-safe.</summary>
 public sealed class MaintenanceClient
 {
     private const string SettingsTarget = "/v1/cluster/settings";
@@ -80,6 +80,34 @@ public sealed class MaintenanceClient
         ApiRequest call = ApiRequest.Write(HttpMethod.Patch, SettingsTarget).WithJson(ClusterSettings.ToJson(changes), ApiJson.Default.Settings);
         return ClusterSettings.Read(await _runner.RunAsync(call with { UsesSession = true }, cancellationToken).ConfigureAwait(false));
     }
+
+    /// <summary>Lists the quotas of prefixes with their usage. Without the permission <c>settings</c> or <c>metrics</c>, the list has only the prefixes
+    /// that the caller may read or write whole.</summary>
+    public Task<PrefixQuotaList> QuotasAsync(ReadConsistency consistency = ReadConsistency.Linearizable, CancellationToken cancellationToken = default) =>
+        SendAsync(Read("/v1/quotas", consistency), ApiJson.Default.PrefixQuotaList, cancellationToken);
+
+    /// <summary>Sets the quota of a prefix, and replaces both of its limits. A write that would exceed a limit then fails with
+    /// <see cref="RaftStoreErrorCode.QuotaReached"/> and the type <see cref="ErrorTypes.PrefixQuotaReached"/>.</summary>
+    /// <param name="prefix">At most 256 bytes.</param>
+    /// <param name="maxBytes">The limit on the bytes of current keys and values; null for none.</param>
+    /// <param name="maxKeys">The limit on the number of keys; null for none.</param>
+    /// <param name="cancellationToken">Cancels the call.</param>
+    /// <returns>The quota with its usage, which may be above the new limits.</returns>
+    /// <exception cref="RaftStoreException">Status 400: there is no limit, or the prefix is too long. Status 409: the cluster has too many quotas. Status
+    /// 503: an upgrade is not finalized.</exception>
+    public Task<PrefixQuotaInfo> SetQuotaAsync(StoreBytes prefix, long? maxBytes, long? maxKeys = null, CancellationToken cancellationToken = default) =>
+        SendAsync(
+            WriteQuota(HttpMethod.Put, prefix).WithJson(new(maxBytes, maxKeys), ApiJson.Default.SetQuotaRequest), ApiJson.Default.PrefixQuotaInfo,
+            cancellationToken);
+
+    /// <summary>Deletes the quota of exactly this prefix. Its keys stay.</summary>
+    /// <returns>The deleted quota.</returns>
+    /// <exception cref="RaftStoreException"><see cref="RaftStoreErrorCode.NotFound"/>: the prefix has no quota.</exception>
+    public Task<PrefixQuotaInfo> DeleteQuotaAsync(StoreBytes prefix, CancellationToken cancellationToken = default) =>
+        SendAsync(WriteQuota(HttpMethod.Delete, prefix), ApiJson.Default.PrefixQuotaInfo, cancellationToken);
+
+    private static ApiRequest WriteQuota(HttpMethod method, StoreBytes prefix) =>
+        ApiRequest.Write(method, RequestTarget.OfQuota(prefix.Span).ToString()) with { UsesSession = true };
 
     private static ApiRequest Read(string path, ReadConsistency consistency) =>
         ApiRequest.Get(consistency == ReadConsistency.Stale ? path + "?consistency=stale" : path, consistency: consistency);

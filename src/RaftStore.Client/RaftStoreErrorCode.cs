@@ -78,7 +78,7 @@ public enum RaftStoreErrorCode
     /// <summary>The write was applied, but its response of more than 16 KiB was lost. For a transaction, either branch may have run. Read the keys.</summary>
     ResultForgotten,
 
-    /// <summary>The store or a disk is full, the store is read-only, or the client has too many leases. Deletions still work.</summary>
+    /// <summary>The store, a prefix or a disk is full, the store is read-only, or the client has too many leases. Deletions still work.</summary>
     QuotaReached,
 }
 

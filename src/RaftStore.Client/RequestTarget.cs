@@ -18,6 +18,9 @@ internal sealed class RequestTarget
         return target;
     }
 
+    /// <summary>The target of a prefix's quota.</summary>
+    public static RequestTarget OfQuota(ReadOnlySpan<byte> prefix) => new RequestTarget("/v1/quotas").AddBytes("prefix", prefix);
+
     /// <summary>The target of a watch.</summary>
     public static RequestTarget OfWatch(KeyRange range, WatchOptions options)
     {

@@ -29,6 +29,8 @@ namespace RaftStore.Contracts;
 [JsonSerializable(typeof(LockList))]
 [JsonSerializable(typeof(PrefixPage))]
 [JsonSerializable(typeof(PrefixSizes))]
+[JsonSerializable(typeof(SetQuotaRequest))]
+[JsonSerializable(typeof(PrefixQuotaList))]
 [JsonSerializable(typeof(TrafficReport))]
 [JsonSerializable(typeof(ClusterEventList))]
 [JsonSerializable(typeof(NameResponse))]

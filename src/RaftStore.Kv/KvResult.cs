@@ -69,6 +69,12 @@ public enum KvStatus : byte
 
     /// <summary>The caller already has <see cref="KvLimits.MaxClientLeases"/> leases; nothing changed.</summary>
     TooManyLeases = 20,
+
+    /// <summary>The write would exceed the quota of a prefix, which is <see cref="KvResult.Quota"/>; nothing changed.</summary>
+    PrefixQuotaReached = 21,
+
+    /// <summary>There are <see cref="PrefixQuota.MaxCount"/> quotas, or the rules version allows none; nothing changed.</summary>
+    TooManyQuotas = 22,
 }
 
 /// <summary>A lease that was granted or renewed.</summary>
@@ -87,7 +93,7 @@ public readonly record struct LeaseGrant(long Id, long TtlMs);
 /// <code>
 ///  0  u8   format, 1
 ///  1  u8   status
-///  2  u8   1 if an item follows, 2 if a deferred read follows, else 0
+///  2  u8   1 if an item follows, 2 if a deferred read follows, 3 if a quota follows, else 0
 ///  3  u8   1 if a lease follows, else 0
 ///  4  u32  parts
 ///  8  i64  revision
@@ -103,6 +109,7 @@ public readonly record struct LeaseGrant(long Id, long TtlMs);
 ///       32  i64  lease
 ///       40  the key, and right after it the value
 ///     the deferred read, if there is one: i32 last ordinal, i32 length, and a read command
+///     the quota, if there is one; see PrefixQuota
 ///     each part, as a result of its own
 /// </code>
 /// </remarks>
@@ -141,6 +148,9 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
     /// <summary>The lease that the command granted or renewed, if any.</summary>
     public LeaseGrant? Lease { get; init; }
 
+    /// <summary>The quota of a prefix that refused the write, or that the command set or removed; otherwise null.</summary>
+    public PrefixQuota? Quota { get; init; }
+
     /// <summary>The length of the encoded result in bytes.</summary>
     public long EncodedBytes
     {
@@ -148,6 +158,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
         {
             long bytes = HeaderBytes + (Lease is null ? 0 : LeaseBytes) + (Previous is { } item ? ItemHeaderBytes + item.Key.Length + item.Value.Length : 0);
             bytes += _deferred is null ? 0 : DeferredHeaderBytes + RangeQueryCodec.Encode(_deferred.Value).Length;
+            bytes += Quota?.EncodedBytes ?? 0;
             for (int i = 0; i < Parts.Count; i++)
             {
                 bytes += Parts[i].EncodedBytes;
@@ -172,7 +183,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
 
         target[0] = Format;
         target[1] = (byte)Status;
-        target[2] = (byte)(_deferred is not null ? 2 : Previous is not null ? 1 : 0);
+        target[2] = (byte)(Quota is not null ? 3 : _deferred is not null ? 2 : Previous is not null ? 1 : 0);
         target[3] = Lease is null ? (byte)0 : (byte)1;
         BinaryPrimitives.WriteInt32LittleEndian(target[4..], Parts.Count);
         BinaryPrimitives.WriteInt64LittleEndian(target[8..], Revision);
@@ -201,6 +212,8 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
             rest = rest[(DeferredHeaderBytes + read.Length)..];
         }
 
+        Quota?.Write(rest);
+        rest = rest[(Quota?.EncodedBytes ?? 0)..];
         for (int i = 0; i < Parts.Count; i++)
         {
             Parts[i].Write(rest);
@@ -215,7 +228,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
     private static bool TryRead(ref ReadOnlySpan<byte> source, int depthLeft, out KvResult result)
     {
         result = default;
-        if (source.Length < HeaderBytes || source[0] != Format || source[1] > (byte)KvStatus.TooManyLeases || source[2] > 2 || source[3] > 1)
+        if (source.Length < HeaderBytes || source[0] != Format || source[1] > (byte)KvStatus.TooManyQuotas || source[2] > 3 || source[3] > 1)
         {
             return false;
         }
@@ -246,7 +259,8 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
         }
 
         RangeQuery? deferred = null;
-        if (header[2] == 2 && (deferred = ReadDeferred(ref source)) is null)
+        PrefixQuota? quota = null;
+        if ((header[2] == 2 && (deferred = ReadDeferred(ref source)) is null) || (header[2] == 3 && (quota = PrefixQuota.Read(ref source)) is null))
         {
             return false;
         }
@@ -260,6 +274,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
         {
             Lease = lease,
             Deferred = deferred,
+            Quota = quota,
         };
         uint partCount = BinaryPrimitives.ReadUInt32LittleEndian(header[4..]);
         if (read is not { Revision: >= 0, Version: >= 0, Deleted: >= 0 } || !TryReadParts(ref source, partCount, depthLeft, out KvResult[]? parts))

@@ -41,8 +41,24 @@ internal sealed class RangeSet
         return part.End is not { } end || (range.End is { } last && last.Span.SequenceCompareTo(end.Span) <= 0);
     }
 
+    /// <summary>The parts of the set that lie within a range, in order.</summary>
+    internal IEnumerable<KeyRange> Within(KeyRange range)
+    {
+        for (int i = Math.Max(0, CountUpTo(range.Start.Span) - 1); i < _parts.Length && !(range with { Start = _parts[i].Start }).IsEmpty; i++)
+        {
+            KeyRange part = range.Contains(_parts[i].Start.Span) ? _parts[i] : _parts[i] with { Start = range.Start };
+            if (!part.IsEmpty)
+            {
+                yield return range.Contains(part) ? part : part with { End = range.End };
+            }
+        }
+    }
+
     /// <summary>The last range that starts at or before the key.</summary>
-    private KeyRange? Find(ReadOnlySpan<byte> key)
+    private KeyRange? Find(ReadOnlySpan<byte> key) => CountUpTo(key) is > 0 and int count ? _parts[count - 1] : null;
+
+    /// <summary>The number of ranges that start at or before the key.</summary>
+    private int CountUpTo(ReadOnlySpan<byte> key)
     {
         int low = 0;
         int high = _parts.Length;
@@ -59,7 +75,7 @@ internal sealed class RangeSet
             }
         }
 
-        return low == 0 ? null : _parts[low - 1];
+        return low;
     }
 
     private sealed class KeyComparer : IComparer<ReadOnlyMemory<byte>>

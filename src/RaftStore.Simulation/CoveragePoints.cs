@@ -162,7 +162,10 @@ public static class CoveragePoints
     [
         "response compared with the model",
         "lock passed to the next in its queue",
+        "quota refused a put",
+        "quota refused a transaction",
         "state compared with the model",
+        "transaction fitted a quota only with its deletes",
         "transaction refused as a whole",
         "transaction took its first branch",
         "transaction took its second branch",

@@ -58,6 +58,7 @@ internal static class CommandRunner
         MemberCommand.Create(),
         MemberCommand.CreateTransfer(),
         SettingsCommand.Create(),
+        QuotaCommand.Create(),
         UpgradeCommand.Create(),
         ClusterCommand.Create(RunAsync),
         ChaosCommand.Create(),

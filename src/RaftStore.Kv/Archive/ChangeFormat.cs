@@ -20,7 +20,8 @@ public sealed record ChangeHeader(long AfterRevision, long Revision, long Applie
 ///   8  u32  format, 1
 ///  12  u32  records
 ///  16  i64  the fields of ChangeHeader, in their order
-///  64  the records of the settings, the users and the rules version, as of the last change; then the changes, oldest first
+///  64  the records of the settings, the users, the rules version and the quotas (without usage), as of the last change;
+///      then the changes, oldest first
 ///
 /// record
 ///   0  u32  the table's id
@@ -49,7 +50,8 @@ internal static class ChangeFormat
     internal static ReadOnlySpan<byte> Magic => "RSKVCHGS"u8;
 
     /// <summary>The tables that are archived with the changes. The other tables change all the time, and a restore does not need them.</summary>
-    internal static TableView[] TablesOf(KvView view) => [view.Table<SettingsView>(), view.Table<AuthView>(), view.Table<RulesVersionView>()];
+    internal static TableView[] TablesOf(KvView view) =>
+        [view.Table<SettingsView>(), view.Table<AuthView>(), view.Table<RulesVersionView>(), view.Table<QuotasView>().WithoutUsage()];
 
     /// <summary>Two u32 fields as one i64 field.</summary>
     internal static long Pack(uint first, int second) => ((long)second << 32) | first;

@@ -50,7 +50,7 @@ public sealed class ChangeReader
     /// <summary>Describes the list.</summary>
     public ChangeHeader Header { get; }
 
-    /// <summary>The settings, the users and the rules version at the end of the list.</summary>
+    /// <summary>The settings, the users, the rules version and the quotas at the end of the list.</summary>
     internal TableSet Tables { get; } = new();
 
     /// <summary>Validates the remaining changes without applying them.</summary>

@@ -1,3 +1,4 @@
+using RaftStore.Kv.Commands;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.State;
 using RaftStore.Kv.Store;
@@ -137,6 +138,23 @@ public sealed class ChangeReplay
             _state.Limits = changes.Tables.Get<SettingsTable>().Limits;
             _state.Rules = changes.Tables.Get<RulesVersionTable>().Version;
             _state.Auth.CopyFrom(changes.Tables.Get<AuthTable>());
+            UseQuotas(changes.Tables.Get<QuotaTable>());
+        }
+    }
+
+    /// <summary>Adopts the archived limits. The usage is that of this store's keys. The limits refuse no archived change.</summary>
+    private void UseQuotas(QuotaTable archived)
+    {
+        IEnumerable<SetQuotaCommand> removals = _state.Quotas.Freeze().All.Where(quota => archived.Find(quota.Prefix.Span) is null)
+            .Select(quota => new SetQuotaCommand(quota.Prefix));
+        IEnumerable<SetQuotaCommand> updates = archived.Freeze().All
+            .Where(quota => _state.Quotas.Find(quota.Prefix.Span) is not { } own || (own.MaxBytes, own.MaxKeys) != (quota.MaxBytes, quota.MaxKeys))
+            .Select(quota => new SetQuotaCommand(quota.Prefix, quota.MaxBytes, quota.MaxKeys));
+        foreach (SetQuotaCommand command in removals.Concat(updates))
+        {
+            foreach (object? _ in command.Execute(_state))
+            {
+            }
         }
     }
 

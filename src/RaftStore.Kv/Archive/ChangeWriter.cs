@@ -10,7 +10,7 @@ public static class ChangeWriter
     /// <summary>Bytes to copy under the read lock at a time: about a hundred changes.</summary>
     private const int BatchBytes = 16 << 10;
 
-    /// <summary>A hash of the settings, the users and the rules version. These can change without a new revision.</summary>
+    /// <summary>A hash of the settings, the users, the rules version and the limits of quotas. These can change without a new revision.</summary>
     public static UInt128 HashOfTables(KvView view) => new TableViews(ChangeFormat.TablesOf(view)).Hash;
 
     /// <summary>Writes all changes after a revision, up to the reader's revision, as the caller enumerates. Each step returns the bytes that it wrote.

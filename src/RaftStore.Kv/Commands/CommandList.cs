@@ -28,6 +28,7 @@ internal static class CommandList
         new CommandKind<AuthorizedCommand>(),
         new CommandKind<UpgradeRulesCommand>(),
         new CommandKind<BumpRevisionCommand>(),
+        new CommandKind<SetQuotaCommand>(),
     ]);
 
     /// <summary>Validates a command. Returns the error, or null.</summary>

@@ -141,11 +141,15 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
 
         // Yield, so that the inner command finishes before its result is stored.
         yield return null;
-        if (entry.Result.Status is not (KvStatus.QuotaReached or KvStatus.TooManyLeases or KvStatus.Forbidden or KvStatus.Unauthenticated))
+        if (!MayPassLater(entry.Result.Status))
         {
             entry.State.Results.Add(new IdempotencyRecord(key, digest, entry.State.AppliedIndex, entry.State.ClusterTimeMs, Shorten(entry)));
         }
     }
+
+    /// <summary>True for a refusal that is not remembered, so that the client can retry with the same key once it has the space or the permission.</summary>
+    private static bool MayPassLater(KvStatus status)
+        => status is KvStatus.QuotaReached or KvStatus.PrefixQuotaReached or KvStatus.TooManyLeases or KvStatus.Forbidden or KvStatus.Unauthenticated;
 
     /// <summary>The part of an entry's result that is remembered. Long results would soon fill the table.</summary>
     private static KvResult Shorten(AppliedEntry entry) => entry.Result switch

@@ -22,8 +22,8 @@ public static class KvCommand
 
     /// <summary>The minimum rules version for proposing a command. Builds older than that version cannot read the command or its result.</summary>
     /// <param name="command">A command that has passed <see cref="Check"/>, and contains no other command.</param>
-    public static RulesVersion RulesFor(ReadOnlySpan<byte> command) =>
-        (CommandLayout.TryRead(command, out TransactionCommand transaction) && transaction.NeedsV4)
+    public static RulesVersion RulesFor(ReadOnlySpan<byte> command) => command[0] == SetQuotaCommand.Kind ? RulesVersion.V5
+        : (CommandLayout.TryRead(command, out TransactionCommand transaction) && transaction.NeedsV4)
         || (CommandLayout.TryRead(command, out DeleteRangeCommand delete) && Math.Max(delete.Start.Length, delete.End.Length) > HardLimits.MaxKeyBytesBeforeV4)
         || (CommandLayout.TryRead(command, out ChangeAuthCommand auth) && auth.NeedsV4)
             ? RulesVersion.V4 : RulesVersion.V1;

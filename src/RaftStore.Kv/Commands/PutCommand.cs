@@ -66,6 +66,9 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     internal int GrowthBytes(KeyLookupResult was) => StoredBytes(was) - (was.Live?.StoredBytes ?? -KvLimits.VersionOverheadBytes)
         + (Lease.Kind is LeaseBindingKind.New or LeaseBindingKind.Existing && (was.Live?.Stamp.Lease ?? 0) == 0 ? Key.Length : 0);
 
+    /// <summary>The size of the key and its value after the put, given their size before it.</summary>
+    internal int BytesAfter(int bytesBefore) => KeepsValue ? bytesBefore : Key.Length + Value.Length;
+
     /// <summary>The key's value after the put.</summary>
     internal ReadOnlySpan<byte> ValueFor(KeyLookupResult was) => KeepsValue && was.Live is { } live ? live.Value : Value;
 
@@ -204,6 +207,12 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
             return entry.Unchanged(status);
         }
 
+        // Check the prefix's quota first, so that a tenant's oversized put never marks the whole store as full.
+        if (state.Quotas.Count > 0 && !entry.HasCheckedQuota && CheckQuotas(state, was) is { } exceeded)
+        {
+            return entry.Unchanged(KvStatus.PrefixQuotaReached) with { Quota = exceeded };
+        }
+
         if (!entry.HasCheckedQuota && !state.HasCapacityFor(StoredBytes(was), GrowthBytes(was)))
         {
             return entry.Unchanged(KvStatus.QuotaReached);
@@ -216,6 +225,12 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
 
         KeyVersion version = state.Put(was, Key, ValueFor(was), Lease.Take(state, was));
         return new KvResult(KvStatus.Done, state.Revision, version.Version, 0, WantsPrevious ? was.Live?.ToItem() : null);
+    }
+
+    private PrefixQuota? CheckQuotas(KvState state, in KeyLookupResult was)
+    {
+        int bytesBefore = was.Live?.StoredBytes ?? 0;
+        return state.Quotas.Check(Key, QuotaGrowth.Of(bytesBefore, BytesAfter(bytesBefore)));
     }
 
     private static bool TryReadLease(byte flags, ref ReadOnlySpan<byte> rest, out LeaseBinding lease)

@@ -70,6 +70,7 @@ internal sealed class KvState
         Locks = Tables.Get<LockTable>();
         Results = Tables.Get<IdempotencyTable>();
         Auth = Tables.Get<AuthTable>();
+        Quotas = Tables.Get<QuotaTable>();
         _settings.Limits = limits;
     }
 
@@ -87,6 +88,9 @@ internal sealed class KvState
 
     /// <summary>Users, roles and tokens.</summary>
     internal AuthTable Auth { get; }
+
+    /// <summary>The quotas of prefixes. Every change of a key is charged to them, but only commands enforce them.</summary>
+    internal QuotaTable Quotas { get; }
 
     /// <summary>The active settings; only an entry changes them.</summary>
     internal KvLimits Limits
@@ -333,7 +337,12 @@ internal sealed class KvState
     private KeyVersion Write(in KeyLookupResult was, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long createRevision, long number, long lease)
     {
         KeyVersion version = Versions.Append(was, key, value, new VersionMetadata(createRevision, Revision, number, lease, ClusterTimeMs, IsV3 ? _changes : 0));
-        _totals.Add(version.AsSpan(), was.Live?.StoredBytes ?? 0);
+        int replacedBytes = was.Live?.StoredBytes ?? 0;
+        _totals.Add(version.AsSpan(), replacedBytes);
+        if (Quotas.Count > 0)
+        {
+            Quotas.Charge(version.Key, QuotaGrowth.Of(replacedBytes, key.Length + value.Length));
+        }
 
         // A dropped tombstone may still be in memory.
         _totals.Keys += was.IsLive || was.Newest?.ModRevision > DroppedRevision ? 0 : 1;

@@ -22,6 +22,7 @@ internal sealed class TableSet
             new LoginTable(),
             new RulesVersionTable(),
             new CompactionTable(),
+            new QuotaTable(),
             .. others,
         ];
         _views = new TableViews(FreezeEach());

@@ -31,7 +31,7 @@ internal static class ProblemWriter
             response.Headers.Allow = problem.Allow;
         }
 
-        if (problem.Type.Status is 429 or 503)
+        if (problem.Type.Status is 429 or 503 || problem.Type == ProblemType.PrefixQuotaReached)
         {
             response.Headers.RetryAfter = problem.RetryAfterSeconds.ToString(CultureInfo.InvariantCulture);
         }

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using System.Diagnostics.Metrics;
 using RaftStore.Cluster.Hosting;
+using RaftStore.Kv;
 using RaftStore.Server.Connections;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Audit;
@@ -21,6 +22,7 @@ internal sealed class ServerMetrics(
         DeclareRaft();
         DeclareWork();
         DeclareStore();
+        DeclarePrefixQuotas();
         DeclareServer();
         DeclareBackups();
         DeclareProcess();
@@ -113,6 +115,18 @@ internal sealed class ServerMetrics(
         Member("raftstore_quota_history_bytes", "The part of the used quota that is history. Puts displace it.", () => node.View?.HistoryBytes);
         Member("raftstore_quota_limit_bytes", "The quota. When it is reached, puts are rejected.", () => Quota()?.LimitBytes);
         Member("raftstore_quota_alarm", "1 if the store is nearly full, or read-only.", () => Quota() is { } quota ? Flag(quota.HasAlarm) : null);
+    }
+
+    private void DeclarePrefixQuotas()
+    {
+        Declare("raftstore_prefix_quota_used_bytes", "Bytes of the keys and values under a `prefix` that has a quota.", quota => quota.UsedBytes);
+        Declare("raftstore_prefix_quota_limit_bytes", "The quota of a `prefix`, if it limits bytes.", quota => quota.MaxBytes);
+        Declare("raftstore_prefix_quota_used_keys", "Keys under a `prefix` that has a quota.", quota => quota.UsedKeys);
+        Declare("raftstore_prefix_quota_limit_keys", "The quota of a `prefix`, if it limits keys.", quota => quota.MaxKeys);
+        Declare("raftstore_prefix_quota_refusals_total", "Writes that the quota of a `prefix` refused. Every node counts each one.", quota => quota.Refusals);
+
+        void Declare(string name, string help, Func<PrefixQuota, long> read) => Member(name, help, "prefix",
+            () => node.View?.Table<QuotasView>().All.Where(quota => read(quota) != KvLimits.None).Select(quota => (quota.Name, (double)read(quota))) ?? []);
     }
 
     private void DeclareServer()

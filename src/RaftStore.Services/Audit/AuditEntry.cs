@@ -37,7 +37,7 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
         return granted.WithObserver(Note);
     }
 
-    /// <summary>Records which users, roles or tokens a request affects.</summary>
+    /// <summary>Records which users, roles or tokens a request affects, or the limits that it sets.</summary>
     public void NoteAbout(string? names) => _about = names is null ? null : Cut(names);
 
     /// <summary>Records the revision that a request has written or read.</summary>
@@ -65,7 +65,8 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
 
     private static string Cut(string text) => text.Length <= MaxTextLength ? text : string.Concat(text.EnumerateRunes().Take(MaxTextLength)) + "…";
 
-    private void Note(KeyRange keys, KeyAccess access)
+    /// <summary>Records keys that a request accesses or is about.</summary>
+    public void Note(KeyRange keys, KeyAccess access)
     {
         // A written key is listed separately even if it lies in a listed range. A key that is both read and written is listed once.
         bool isWrite = access == KeyAccess.Write;

@@ -6,6 +6,9 @@ namespace RaftStore.Services.Errors;
 /// <summary>The only place that turns the outcome of a request into an error response.</summary>
 internal static class OutcomeMapper
 {
+    /// <summary>When to retry a write that a prefix's quota refused. Nobody knows when keys will be deleted, so this only keeps retries rare.</summary>
+    private const int QuotaRetrySeconds = 30;
+
     /// <summary>The error for a request that needs a newer rules version than the cluster uses.</summary>
     public static readonly Problem NotSupportedByAll =
         new(ProblemType.NotProposed, "This needs a newer rules version. Upgrade and start all members, run kvctl upgrade finalize, and try again.");
@@ -67,6 +70,9 @@ internal static class OutcomeMapper
             "The store is full or read-only; 'kvctl status' shows which. If it is full, its keys, leases and locks take the whole quota: delete some, or raise "
             + "--max-memory of the smallest voter, which the quota follows (and the setting quotaBytes, if you set it). If it is read-only, run "
             + "'kvctl settings set readOnly=0'."),
+        KvStatus.PrefixQuotaReached when result.Quota is { } quota => QuotaExceeded(quota),
+        KvStatus.TooManyQuotas => new Problem(ProblemType.TooManyQuotas,
+            $"A cluster may have {PrefixQuota.MaxCount} quotas. Delete one, or give several tenants one quota on a common prefix."),
         KvStatus.TooLarge => new Problem(ProblemType.ValueTooLarge,
             "The key or the value is longer than the cluster allows (settings keyBytesMax and valueBytesMax)."),
         KvStatus.AlreadyCompacted => new Problem(ProblemType.Compacted,
@@ -107,6 +113,20 @@ internal static class OutcomeMapper
             "The cluster has no capacity for more of your idempotency keys. Try again later, or write without a key."),
         _ => throw new ArgumentOutOfRangeException(nameof(result), result.Status, "Unknown command status."),
     };
+
+    private static Problem QuotaExceeded(PrefixQuota quota)
+    {
+        string?[] usage = [Usage(quota.UsedBytes, quota.MaxBytes, "bytes"), Usage(quota.UsedKeys, quota.MaxKeys, "keys")];
+        return new Problem(ProblemType.PrefixQuotaReached,
+            $"This write would exceed the quota of the prefix '{quota.Name}', which uses {string.Join(" and ", usage.OfType<string>())}. Nothing was written. "
+            + "Delete or shrink keys under the prefix, or ask an administrator to raise the quota (kvctl quota set). "
+            + $"Try again after that, or in {QuotaRetrySeconds} s if keys expire.")
+        {
+            RetryAfterSeconds = QuotaRetrySeconds,
+        };
+
+        static string? Usage(long used, long limit, string unit) => limit == KvLimits.None ? null : $"{used} of {limit} {unit}";
+    }
 
     private static string? OwnerIn(in KvResult result) => result.Previous is { } holder ? System.Text.Encoding.UTF8.GetString(holder.Value.Span) : null;
 

@@ -24,7 +24,7 @@ internal sealed record Problem(ProblemType Type, string Detail)
     /// <summary>For 507: true if this node rejected the write before proposing it; false if the state machine rejected it.</summary>
     public bool IsOfThisNode { get; init; }
 
-    /// <summary>For 429 and 503: how long the client should wait.</summary>
+    /// <summary>For 429, 503 and the quota of a prefix: how long the client should wait.</summary>
     public int RetryAfterSeconds { get; init; } = 1;
 
     /// <summary>For 401: true if the caller presented a token that is not valid.</summary>

@@ -28,6 +28,8 @@ internal sealed record ProblemType(string Name, string Title, int Status)
     public static readonly ProblemType UserNotFound = new("user-not-found", "There is no such user", 404);
     public static readonly ProblemType RoleNotFound = new("role-not-found", "There is no such role", 404);
     public static readonly ProblemType TokenNotFound = new("token-not-found", "There is no such token", 404);
+    public static readonly ProblemType QuotaNotFound = new("quota-not-found", "The prefix has no quota", 404);
+    public static readonly ProblemType TooManyQuotas = new("too-many-quotas", "The cluster has as many quotas as it may have", 409);
     public static readonly ProblemType AuthConflict = new("auth-conflict", "The present users, roles and tokens do not allow this", 409);
     public static readonly ProblemType LeaseExists = new("lease-exists", "The lease already exists", 409);
     public static readonly ProblemType LockNotHeld = new("lock-not-held", "Nobody holds the lock", 404);
@@ -63,17 +65,18 @@ internal sealed record ProblemType(string Name, string Title, int Status)
     public static readonly ProblemType DiskFull = new("disk-full", "Too few members have disk space", 507);
     public static readonly ProblemType LeaseLimit = new("lease-limit", "This client has as many leases as it may have", 507);
     public static readonly ProblemType QuotaReached = new("quota-reached", "The store has reached its quota", 507);
+    public static readonly ProblemType PrefixQuotaReached = new("prefix-quota-reached", "The prefix has reached its quota", 507);
 
     /// <summary>Every problem type.</summary>
     public static readonly IReadOnlyList<ProblemType> All =
     [
         InvalidRequest, InvalidKey, InvalidParameter, InvalidCondition, InvalidCursor, FutureRevision, InvalidSetting, HostNotAllowed, NotSupported,
         Unauthenticated, Forbidden, KeyNotFound, NotFound, MemberNotFound, LeaseNotFound, UserNotFound, RoleNotFound, TokenNotFound,
-        AuthConflict, LeaseExists, LockNotHeld, LockHeld, SessionExpired, ResultForgotten,
+        QuotaNotFound, TooManyQuotas, AuthConflict, LeaseExists, LockNotHeld, LockHeld, SessionExpired, ResultForgotten,
         MemberConflict,
         MemberUnreachable, NotQuarantined, HashNotRecorded, MethodNotAllowed, RequestTimeout, Compacted, ConditionFailed, FenceFailed, ValueTooLarge,
         RangeTooLarge, UnsupportedMediaType, WrongCluster, KeyReused, RateLimited, Internal, NoLeader, Overloaded, ShuttingDown, Forming, Diverged,
-        NotReady, NotCaughtUp, TooStale, NotProposed, Timeout, DiskFull, LeaseLimit, QuotaReached,
+        NotReady, NotCaughtUp, TooStale, NotProposed, Timeout, DiskFull, LeaseLimit, QuotaReached, PrefixQuotaReached,
     ];
 
     /// <summary>True if a write that ends with this error may have been applied. After any other error the write was not applied.</summary>

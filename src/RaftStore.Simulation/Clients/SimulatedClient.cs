@@ -201,6 +201,10 @@ internal sealed class SimulatedClient
             _workload.Invariants.Model.OnResponse(request, _committedAtBegin, result);
             _workload.Coordination.OnResponse(_number, request, result);
         }
+        else if (request.Kind == RequestKind.Quota)
+        {
+            _workload.Invariants.Model.OnResponse(request, _committedAtBegin, result);
+        }
         else if (request.Kind == RequestKind.Compact && result.Status is (KvStatus.Done or KvStatus.AlreadyCompacted or KvStatus.FutureRevision))
         {
             _world.Coverage.Hit($"compaction ended as {result.Status}");

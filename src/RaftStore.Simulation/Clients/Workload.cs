@@ -24,6 +24,7 @@ internal sealed class Workload
     private readonly List<SimulatedClient> _clients = [];
     private readonly List<WaitingClients> _waiting = [];
     private readonly SimulatedWatcher[] _watchers;
+    private readonly QuotaWorkload _quotas;
     private readonly HistoricalReadChecker _past = new();
     private long _values;
     private long _newestRevision;
@@ -35,6 +36,7 @@ internal sealed class Workload
         Operations = new ClientHistory(world);
         _random = new RandomStream(world.Seed, "workload");
         Coordination = new CoordinationWorkload(world);
+        _quotas = new QuotaWorkload(world.Seed);
         _watchers = [.. Enumerable.Range(0, Watchers).Select(number => new SimulatedWatcher(world, invariants, number))];
     }
 
@@ -173,6 +175,11 @@ internal sealed class Workload
         if (_world.Profile.CorruptsState && _random.OneIn(5))
         {
             return DrawAboutLasting(seenRevision);
+        }
+
+        if (_quotas.Draw() is { } aboutQuotas)
+        {
+            return aboutQuotas;
         }
 
         string key = KeyName(_random.Below(MaxKeys));

@@ -68,6 +68,10 @@ internal sealed class ModelInvariants(ClusterInvariants invariants)
         IEnumerable<(long, long)> claims = view.Table<LocksView>().All(ModelStore.LockName).Select(claim => (claim.Lease, claim.Token));
         SimAssert.That(claims.SequenceEqual(_store.Claims),
             $"{id} has the claims [{string.Join(", ", claims)}] after entry {Index}, but the model has [{string.Join(", ", _store.Claims)}]");
+        IEnumerable<(string, (long, long), (long, long))> quotas = view.Table<QuotasView>().All
+            .Select(quota => (quota.Name, (quota.MaxBytes, quota.MaxKeys), (quota.UsedBytes, quota.UsedKeys)));
+        SimAssert.That(quotas.SequenceEqual(_store.Quotas.All),
+            $"{id} has the quotas [{string.Join(", ", quotas)}] after entry {Index}, but the model has [{string.Join(", ", _store.Quotas.All)}]");
         invariants.Coverage.Hit("state compared with the model");
     }
 

@@ -12,8 +12,8 @@ internal readonly record struct ModelResult(KvStatus Status, long Revision, long
 /// <param name="SettledUpTo">For a session, writes with a sequence number up to this value are rejected.</param>
 internal sealed record ModelLease(long Id, long TtlMs, long EndMs, bool IsSingleKey, long SettledUpTo = 0);
 
-/// <summary>A naive store with transactions, leases, sessions and one lock. It shares only the decoders with the real store. It supports only the commands that
-/// the workload sends, and enforces no limits, because no run would reach them.</summary>
+/// <summary>A naive store with transactions, leases, sessions, quotas and one lock. It shares only the decoders with the real store. It supports only the
+/// commands that the workload sends, and enforces no other limits, because no run would reach them.</summary>
 internal sealed class ModelStore(CoverageCounters coverage)
 {
     /// <summary>The only lock.</summary>
@@ -24,6 +24,8 @@ internal sealed class ModelStore(CoverageCounters coverage)
     private long _expiryTerm;
 
     public ModelKeyspace Keys { get; } = new();
+
+    public ModelQuotas Quotas => field ??= new(Keys);
 
     public Dictionary<long, ModelLease> Leases { get; } = [];
 
@@ -37,7 +39,19 @@ internal sealed class ModelStore(CoverageCounters coverage)
         return Apply(command);
     }
 
-    private ModelResult Apply(ReadOnlySpan<byte> command) => command[0] switch
+    /// <summary>Checks a put against the quotas, and executes any command. A transaction checks its puts together.</summary>
+    private ModelResult Apply(ReadOnlySpan<byte> command)
+    {
+        if (CommandLayout.TryRead(command, out PutCommand put) && RefusalOf(put) is null && Quotas.AreExceededBy([command.ToArray()]))
+        {
+            coverage.Hit("quota refused a put");
+            return Result(KvStatus.PrefixQuotaReached);
+        }
+
+        return Execute(command);
+    }
+
+    private ModelResult Execute(ReadOnlySpan<byte> command) => command[0] switch
     {
         KvTransaction.Kind => Transact(command),
         RangeQueryCodec.Kind => Result(),
@@ -50,6 +64,7 @@ internal sealed class ModelStore(CoverageCounters coverage)
         _ when CommandLayout.TryRead(command, out ExpireLeasesCommand expire) => Expire(expire),
         _ when CommandLayout.TryRead(command, out AcquireLockCommand acquire) => Acquire(acquire.TtlMs),
         _ when CommandLayout.TryRead(command, out UpgradeRulesCommand upgrade) => Upgrade(upgrade.Version),
+        _ when CommandLayout.TryRead(command, out SetQuotaCommand quota) => Result(Quotas.Set(quota)),
         _ when CommandLayout.TryRead(command, out IdempotentCommand once) => Once(once),
         _ when CommandLayout.TryRead(command, out FencedCommand fenced)
             => Claims.Count > 0 && Claims[0].Token == fenced.Token ? Apply(fenced.Inner) : Result(KvStatus.FenceFailed),
@@ -122,7 +137,15 @@ internal sealed class ModelStore(CoverageCounters coverage)
             }
         }
 
-        operations.ForEach(operation => Apply(operation.Span));
+        if (Quotas.AreExceededBy(operations))
+        {
+            coverage.Hit("quota refused a transaction");
+            return Result(KvStatus.PrefixQuotaReached);
+        }
+
+        bool needsDeletes = Quotas.AreExceededBy(operations.Where(operation => CommandLayout.TryRead(operation.Span, out PutCommand _)));
+        coverage.Hit("transaction fitted a quota only with its deletes", needsDeletes ? 1 : 0);
+        operations.ForEach(operation => Execute(operation.Span));
         coverage.Hit(holds ? "transaction took its first branch" : "transaction took its second branch");
         return Result(holds ? KvStatus.Done : KvStatus.ComparisonFailed);
     }
@@ -196,7 +219,14 @@ internal sealed class ModelStore(CoverageCounters coverage)
         bool isOpen = SessionKey.Parse(once.Key) is not { } key || UseSession(key, once.Acknowledged);
         if (isOpen && !_remembered.ContainsKey(once.Key))
         {
-            _remembered.Add(once.Key, Apply(once.Inner));
+            // A write that a quota refused may be retried with the same key.
+            ModelResult result = Apply(once.Inner);
+            if (result.Status == KvStatus.PrefixQuotaReached)
+            {
+                return result;
+            }
+
+            _remembered.Add(once.Key, result);
         }
 
         return _remembered.GetValueOrDefault(once.Key, Result(KvStatus.SessionExpired));

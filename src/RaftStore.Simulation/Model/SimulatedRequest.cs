@@ -26,6 +26,9 @@ internal enum RequestKind
 
     /// <summary>A request that <see cref="CoordinationWorkload"/> checks. It touches no key that the other kinds of requests use.</summary>
     Coordinate,
+
+    /// <summary>A request of <see cref="QuotaWorkload"/>. Only the model checks its response.</summary>
+    Quota,
 }
 
 /// <summary>A client's request.</summary>

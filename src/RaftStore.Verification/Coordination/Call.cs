@@ -1,6 +1,6 @@
 namespace RaftStore.Verification.Coordination;
 
-/// <summary>The kind of a request for a lease, a session or a lock.</summary>
+/// <summary>The kind of a request for a lease, a session, a lock or a quota.</summary>
 public enum CallKind
 {
     /// <summary>Gets a lease, opens a session, or takes a lock.</summary>
@@ -25,7 +25,7 @@ public enum CallOutcome
     /// <summary>The request succeeded.</summary>
     Done,
 
-    /// <summary>The request was refused because the lease, the session or the lock ownership has ended.</summary>
+    /// <summary>The request was refused because the lease, the session or the lock ownership has ended, or because the quota has no space.</summary>
     Gone,
 
     /// <summary>The request was refused for another reason, and changed nothing.</summary>
@@ -60,6 +60,9 @@ public sealed record Call(CallKind Kind, CallOutcome Outcome, string Node, long 
 
     /// <summary>The fenced write that this write replaced; null if there was none.</summary>
     public (long Token, long Revision)? Replaced { get; init; }
+
+    /// <summary>What a read saw under a quota's prefix; null for other requests.</summary>
+    public QuotaReading? Quota { get; init; }
 
     /// <summary>True if the request is known to have succeeded.</summary>
     public bool IsDone => Outcome == CallOutcome.Done;

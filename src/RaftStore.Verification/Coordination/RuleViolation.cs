@@ -1,6 +1,6 @@
 namespace RaftStore.Verification.Coordination;
 
-/// <summary>A broken rule of leases, sessions or locks.</summary>
+/// <summary>A broken rule of leases, sessions, locks or quotas.</summary>
 /// <param name="Subject">What broke the rule, such as "lease 7".</param>
 /// <param name="Title">What is wrong. The text is the same for every violation of this rule.</param>
 /// <param name="Proof">The responses that prove the violation.</param>

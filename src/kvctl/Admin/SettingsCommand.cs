@@ -55,8 +55,9 @@ internal static class SettingsCommand
         return changes;
     }
 
+    /// <summary>Converts a size such as 10MiB to a number of bytes. Any other text is returned unchanged.</summary>
     /// <exception cref="UsageException">The unit is ambiguous, such as MB.</exception>
-    private static string ToBytes(string value)
+    public static string ToBytes(string value)
     {
         string unit = value[value.TakeWhile(char.IsAsciiDigit).Count()..];
         if (unit.Length < value.Length && unit is "K" or "M" or "G" or "T" or "KB" or "MB" or "GB" or "TB" or "kB" or "kb" or "mb" or "gb" or "tb")

@@ -153,7 +153,7 @@ internal static class CheckReport
     {
         "linearizable" => summary.Skipped.Count == 0 ? "linearizable, and all nodes have the same state" : "linearizable, and all voters have the same state",
         "not-linearizable" => "not linearizable",
-        "coordination-wrong" => "a lease, a session or a lock broke a rule",
+        "coordination-wrong" => "a lease, a session, a lock or a quota broke a rule",
         "undecided" => "undecided: the search took too long",
         "watch-wrong" => "linearizable, but a watch missed a write or showed a wrong one",
         "states-differ" => "the nodes have different states",

@@ -1,6 +1,7 @@
 using System.Diagnostics;
 using RaftStore.Client;
 using RaftStore.Contracts;
+using RaftStore.Kv;
 using RaftStore.Kvctl.Keys;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
@@ -21,8 +22,9 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
     private readonly Stopwatch _clock = new();
     private readonly LeaderHistory _leaders = new();
     private readonly List<Task> _revocations = [];
+    private bool _hasQuota;
 
-    /// <summary>Runs the check. Always ends the faults, revokes the leases and deletes the keys before it returns.</summary>
+    /// <summary>Runs the check. Always ends the faults, revokes the leases and deletes the keys and the quota before it returns.</summary>
     public async Task<CheckSummary> RunAsync(CancellationToken cancellationToken)
     {
         // Check that the user may write under the prefix. The prefix is new, so nothing is deleted.
@@ -37,7 +39,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         }
         finally
         {
-            await Task.WhenAll(_revocations.Append(DeleteKeysAsync()));
+            await Task.WhenAll(_revocations.Append(DeleteKeysAsync()).Append(DeleteQuotaAsync()));
             foreach (NodeConnection connection in connections)
             {
                 connection.Dispose();
@@ -48,9 +50,10 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
     private async Task<CheckSummary> CheckAsync(NodeConnection[] connections, CancellationToken cancellationToken)
     {
         DateTime started = DateTime.UtcNow;
-        string? version = await VersionOfAsync(connections[0], cancellationToken);
+        NodeStatus? status = await connections[0].GetAsync("/v1/status", ApiJson.Default.NodeStatus, cancellationToken);
+        _hasQuota = status?.RulesVersion >= (int)RulesVersion.V5 && await TrySetQuotaAsync(cancellationToken);
         CheckContext load = new(options, connections, _clock);
-        CoordinationCheck coordination = new(options, load);
+        CoordinationCheck coordination = new(options, load, _hasQuota);
         CheckWorker[] workers = [.. Enumerable.Range(1, options.Clients).Select(number => new CheckWorker(options, load, number))];
         using FaultDriver faults = new(options, connections, session.Client, _clock, session.Io.Error);
         using WatchChecks watch = new(session, options.Prefix, members.Nodes);
@@ -95,7 +98,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
             Options = options,
             Nodes = members.Nodes,
             Skipped = members.Skipped,
-            Version = version,
+            Version = status?.Version,
             StartedUtc = started,
             DurationUs = durationUs,
             History = history,
@@ -147,8 +150,21 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         return durationUs;
     }
 
-    private static async Task<string?> VersionOfAsync(NodeConnection node, CancellationToken cancellationToken) =>
-        (await node.GetAsync("/v1/status", ApiJson.Default.NodeStatus, cancellationToken))?.Version;
+    /// <returns>False if the quota cannot be set, for example without the permission <c>settings</c>. The report then says that quotas were not
+    /// checked.</returns>
+    private async Task<bool> TrySetQuotaAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            string prefix = CoordinationCheck.QuotaPrefixOf(options);
+            await session.Client.Maintenance.SetQuotaAsync(prefix, QuotaWorker.MaxBytesOf(prefix), cancellationToken: cancellationToken);
+            return true;
+        }
+        catch (RaftStoreException failure) when (failure.Outcome == WriteOutcome.NotApplied)
+        {
+            return false;
+        }
+    }
 
     private async Task RequireFaultInjectionAsync(NodeConnection[] connections)
     {
@@ -185,6 +201,13 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         DeletePrefixAsync,
         $"check: some keys under {options.Prefix} remain; delete them with kvctl del --prefix {options.Prefix}");
 
+    private Task DeleteQuotaAsync()
+    {
+        string prefix = CoordinationCheck.QuotaPrefixOf(options);
+        return !_hasQuota ? Task.CompletedTask : CleanUpAsync(
+            limit => session.Client.Maintenance.DeleteQuotaAsync(prefix, limit), $"check: a quota remains; delete it with kvctl quota delete {prefix}");
+    }
+
     private Task RevokeAsync(long lease) => CleanUpAsync(
         limit => session.Client.Leases.RevokeAsync(lease, limit),
         string.Create(CultureInfo.InvariantCulture, $"check: lease {lease} remains; it ends by itself within ten minutes"));
@@ -197,6 +220,11 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
             try
             {
                 await removeAsync(limit.Token);
+                return;
+            }
+            catch (RaftStoreException exception) when (exception.Code == RaftStoreErrorCode.NotFound)
+            {
+                // An earlier attempt has removed it.
                 return;
             }
             catch (Exception exception) when (exception is RaftStoreException or OperationCanceledException)

@@ -2,10 +2,10 @@ using RaftStore.Verification.Coordination;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>Runs the lease, session and lock clients, and checks their responses against the models.</summary>
+/// <summary>Runs the lease, session, lock and quota clients, and checks their responses against the models.</summary>
 internal sealed class CoordinationCheck
 {
-    /// <summary>The key prefix of the lease, session and lock clients, relative to the run's prefix.</summary>
+    /// <summary>The key prefix of these clients, relative to the run's prefix.</summary>
     public const string Folder = "c/";
 
     /// <summary>The number of clients of each kind. With three lock clients, one holds the lock while two wait for it.</summary>
@@ -16,8 +16,12 @@ internal sealed class CoordinationCheck
 
     private readonly List<CoordinationWorker> _clients = [];
 
-    public CoordinationCheck(CheckRunOptions options, CheckContext load)
+    private readonly long _quotaBytes;
+
+    /// <param name="hasQuota">True if <see cref="QuotaPrefixOf"/> has the quota that <see cref="QuotaWorker.MaxBytesOf"/> gives.</param>
+    public CoordinationCheck(CheckRunOptions options, CheckContext load, bool hasQuota = false)
     {
+        _quotaBytes = QuotaWorker.MaxBytesOf(QuotaPrefixOf(options));
         Random seeds = new(options.Seed);
         for (int i = 0; i < ClientsPerKind; i++)
         {
@@ -25,10 +29,17 @@ internal sealed class CoordinationCheck
             _clients.Add(new SessionWorker(load, seeds.Next(), $"{options.Prefix}{Folder}session/"));
             _clients.Add(new LockWorker(load, seeds.Next(), $"{options.Prefix}{Folder}lock"));
         }
+
+        for (int i = 0; hasQuota && i < ClientsPerKind; i++)
+        {
+            _clients.Add(new QuotaWorker(load, seeds.Next(), QuotaPrefixOf(options), i));
+        }
     }
 
     /// <summary>The leases that the clients held when they stopped, including session and lock leases.</summary>
     public IEnumerable<long> OpenLeases => _clients.Select(client => client.OpenLease).Where(lease => lease != 0);
+
+    public static string QuotaPrefixOf(CheckRunOptions options) => $"{options.Prefix}{Folder}quota/";
 
     public Task RunAsync(CancellationToken stop) => Task.WhenAll(_clients.Select(client => Task.Run(() => client.RunAsync(stop), CancellationToken.None)));
 
@@ -38,11 +49,13 @@ internal sealed class CoordinationCheck
         Lifetime[] leases = LifetimesOf<LeaseWorker>();
         Lifetime[] sessions = LifetimesOf<SessionWorker>();
         Lifetime[] holds = LifetimesOf<LockWorker>();
+        Call[] ofQuota = [.. _clients.OfType<QuotaWorker>().SelectMany(client => client.Calls)];
+        int readings = ofQuota.Count(call => call.Quota is not null);
         IEnumerable<RuleViolation> violations = leases.Select(LeaseModel.Check).Concat(sessions.Select(SessionModel.Check)).OfType<RuleViolation>()
-            .Concat(LockModel.Check(holds).Reverse());
+            .Concat(LockModel.Check(holds).Reverse()).Concat(QuotaModel.Check(_quotaBytes, ofQuota));
         IGrouping<long, Call>[] tries = [.. sessions.SelectMany(session => Writes(session).GroupBy(write => write.Sequence))
             .Where(same => same.Any(write => write.IsDone))];
-        (string Name, int Count)[] kinds = [("leases", leases.Length), ("sessions", tries.Length), ("locks", holds.Length)];
+        (string Name, int Count)[] kinds = [("leases", leases.Length), ("sessions", tries.Length), ("locks", holds.Length), ("quotas", readings)];
         return new CoordinationResult(
             [.. violations.GroupBy(violation => violation.Title).SelectMany(rule => rule.Take(MaxViolationsPerRule))],
             [
@@ -54,6 +67,9 @@ internal sealed class CoordinationCheck
                 ("lockGrants", "lock grants", holds.Length),
                 ("fencedWrites", "fenced writes applied", holds.SelectMany(Writes).Count(write => write.IsDone)),
                 ("fencedWritesRefused", "fenced writes refused", holds.SelectMany(Writes).Count(write => write.Outcome == CallOutcome.Gone)),
+                ("quotaReadings", "readings of a quota's usage", readings),
+                ("quotaWrites", "writes within a quota", ofQuota.Count(call => call is { Kind: CallKind.Write, IsDone: true })),
+                ("quotaWritesRefused", "writes refused by a quota", ofQuota.Count(call => call.Outcome == CallOutcome.Gone)),
             ],
             [.. kinds.Where(kind => kind.Count == 0).Select(kind => kind.Name)]);
     }
@@ -67,9 +83,9 @@ internal sealed class CoordinationCheck
     private Lifetime[] LifetimesOf<T>() where T : CoordinationWorker => [.. _clients.OfType<T>().SelectMany(client => client.Lifetimes)];
 }
 
-/// <summary>The result of checking leases, sessions and locks.</summary>
+/// <summary>The result of checking leases, sessions, locks and quotas.</summary>
 /// <param name="RuleViolations">The first few violations of each rule.</param>
 /// <param name="Counts">Counts of the checked items. Each count has a JSON name and a display label.</param>
-/// <param name="Unchecked">The features ("leases", "sessions", "locks") that no client could use.</param>
+/// <param name="Unchecked">The features ("leases", "sessions", "locks", "quotas") that no client could use.</param>
 internal sealed record CoordinationResult(
     IReadOnlyList<RuleViolation> RuleViolations, IReadOnlyList<(string Name, string Label, int Count)> Counts, IReadOnlyList<string> Unchecked);

@@ -2,7 +2,8 @@ using RaftStore.Verification.Coordination;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>A client of leases, sessions or locks. Sends one request at a time, to the nodes in turn, and records the responses. Not thread-safe.</summary>
+/// <summary>A client of leases, sessions, locks or a quota. Sends one request at a time to the nodes in turn, and records the responses. Not
+/// thread-safe.</summary>
 internal abstract class CoordinationWorker(CheckContext load, int seed)
 {
     /// <summary>The pause before each request. The pause limits these clients to a small share of the load.</summary>

@@ -1,4 +1,5 @@
 using RaftStore.Contracts;
+using RaftStore.Kvctl.Admin;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
 using static RaftStore.Kvctl.Doctor.UnitFormatter;
@@ -10,6 +11,11 @@ internal static class ClusterChecks
 {
     /// <summary>The maximum lag, in entries. Even under load, a healthy follower lags by only a few batches.</summary>
     private const long MaxLag = 10_000;
+
+    /// <summary>A prefix is nearly full at this share of its quota, as in the alert rule.</summary>
+    private const int NearlyFullPercent = 90;
+
+    private const int MaxNamedPrefixes = 5;
 
     private const string CheckPeerNetwork = "Check the network between the peer addresses (kvctl member list), the peer certificates, and the nodes' logs.";
 
@@ -96,6 +102,20 @@ internal static class ClusterChecks
         {
             string names = string.Join(", ", rows.Select(row => row.Name));
             yield return Finding.Ok($"Version {first.Version} with rules version {first.MaxRulesVersion} on {names}.");
+        }
+    }
+
+    /// <summary>A full prefix is only a warning, because its quota then does what it is for.</summary>
+    public static IEnumerable<Finding> Quotas(ClusterDiagnostics cluster)
+    {
+        PrefixQuotaInfo[] full =
+            [.. cluster.Quotas.Where(quota => QuotaCommand.PercentOf(quota) >= NearlyFullPercent).OrderByDescending(QuotaCommand.PercentOf)];
+        if (full.Length > 0)
+        {
+            IEnumerable<string> named = full.Take(MaxNamedPrefixes).Select(quota => $"{QuotaCommand.NameOf(quota)} ({QuotaCommand.PercentOf(quota)} %)");
+            string others = full.Length > MaxNamedPrefixes ? $", and {full.Length - MaxNamedPrefixes} more" : "";
+            yield return Finding.Warning($"Prefixes at or near their quota: {string.Join(", ", named)}{others}.",
+                "See kvctl quota list. Delete keys under these prefixes, or raise their quotas with kvctl quota set.");
         }
     }
 

@@ -13,6 +13,9 @@ internal sealed record ClusterDiagnostics(ClusterView View, IReadOnlyList<NodeDi
     /// <summary>How many times each clock is read. The quickest round trip gives the best estimate.</summary>
     private const int ClockSamples = 3;
 
+    /// <summary>The quotas of prefixes that the caller may see; empty if no member reports them.</summary>
+    public IReadOnlyList<PrefixQuotaInfo> Quotas { get; init; } = [];
+
     /// <summary>Queries all members in parallel.</summary>
     /// <exception cref="Client.RaftStoreException">Every node denies access or has an untrusted certificate.</exception>
     public static async Task<ClusterDiagnostics> GatherAsync(Session session, NodeReader reader, CancellationToken cancellationToken)
@@ -30,7 +33,9 @@ internal sealed record ClusterDiagnostics(ClusterView View, IReadOnlyList<NodeDi
             Clock = await ReadClockAsync(reader, row.Endpoint!, cancellationToken),
             Backups = await reader.GetAsync(row.Endpoint!, "/v1/backups", ApiJson.Default.BackupStatus, cancellationToken),
         }));
-        return new ClusterDiagnostics(view, nodes, DateTime.UtcNow);
+        PrefixQuotaList? quotas = nodes.Where(node => node.Status.Phase == "running").MaxBy(node => node.Status.AppliedIndex) is { } newest
+            ? (await reader.GetAsync(newest.Endpoint, "/v1/quotas?consistency=stale", ApiJson.Default.PrefixQuotaList, cancellationToken)).Body : null;
+        return new ClusterDiagnostics(view, nodes, DateTime.UtcNow) { Quotas = quotas?.Quotas ?? [] };
     }
 
     private static Task<NodeStateHash?[]> ReadHashesAsync(NodeReader reader, Uri node, long[] indexes, CancellationToken cancellationToken) =>

@@ -43,7 +43,11 @@ internal static class DebugCommand
             return ExitCode.Unavailable;
         }
 
-        cluster = cluster with { Nodes = [.. cluster.Nodes.Select(Redact)] };
+        cluster = cluster with
+        {
+            Nodes = [.. cluster.Nodes.Select(Redact)],
+            Quotas = [.. cluster.Quotas.Select(quota => quota with { Prefix = "(redacted)" })],
+        };
         Diagnosis diagnosis = new(cluster);
         BundleFile[][] ofNodes = await Task.WhenAll(cluster.Nodes.Select((node, index) => ReadNodeAsync(reader, node, index + 1, cancellationToken)));
         BundleFile[] parts =
@@ -78,6 +82,13 @@ internal static class DebugCommand
         static string? Hide(string? text) => string.IsNullOrEmpty(text) ? text : "(redacted)";
     }
 
+    /// <summary>Removes the series of prefixes' quotas, because their labels are parts of keys.</summary>
+    private static NodeReply<byte[]> WithoutPrefixes(NodeReply<byte[]> metrics) => metrics.Body is null ? metrics : metrics with
+    {
+        Body = Encoding.UTF8.GetBytes(string.Join('\n',
+            Encoding.UTF8.GetString(metrics.Body).Split('\n').Where(line => !line.StartsWith("raftstore_prefix_quota_", StringComparison.Ordinal)))),
+    };
+
     /// <param name="number">Makes the folder name unique. During a replacement, two members have the same name.</param>
     private static async Task<BundleFile[]> ReadNodeAsync(NodeReader reader, NodeDiagnostics node, int number, CancellationToken cancellationToken)
     {
@@ -89,7 +100,7 @@ internal static class DebugCommand
             BundleFile.Of($"{folder}/events.json", await reader.GetAsync(node.Endpoint, "/v1/events", ApiJson.Default.ClusterEventList, cancellationToken),
                 ApiJson.Default.ClusterEventList),
             new($"{folder}/settings.json", await reader.GetAsync(node.Endpoint, "/v1/cluster/settings?consistency=stale", cancellationToken)),
-            new($"{folder}/metrics.txt", await reader.GetAsync(node.Endpoint, "/metrics", cancellationToken)),
+            new($"{folder}/metrics.txt", WithoutPrefixes(await reader.GetAsync(node.Endpoint, "/metrics", cancellationToken))),
         ];
     }
 

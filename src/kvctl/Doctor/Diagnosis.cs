@@ -15,7 +15,7 @@ internal sealed class Diagnosis(ClusterDiagnostics cluster)
         ("versions", ClusterChecks.Versions),
         ("sync", NodeChecks.Sync),
         ("clock", NodeChecks.Clock),
-        ("limits", NodeChecks.Limits),
+        ("limits", cluster => ClusterChecks.Quotas(cluster).Concat(NodeChecks.Limits(cluster))),
         ("memory", NodeChecks.Memory),
         ("certificates", NodeChecks.Certificates),
         ("backups", ClusterChecks.Backups),

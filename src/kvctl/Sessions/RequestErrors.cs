@@ -16,6 +16,8 @@ internal static class RequestErrors
         ("?trust=true", "--trust-state"),
         ("consistency=stale", "--consistency stale"),
         ("GET /v1/cluster/settings", "kvctl settings"),
+        ("GET /v1/quotas", "kvctl quota list"),
+        ("Give 'prefix' or 'prefix64', with", "Give a prefix with"),
         ("GET /v1/cluster", "kvctl member list"),
         (" in RaftStore-Cluster", ""),
         ("a majority of the nodes cannot be reached.", "a majority of the nodes cannot be reached (see kvctl status)."),
@@ -68,7 +70,7 @@ internal static class RequestErrors
         }
 
         bool isWrite = command is "put" or "del" or "compact" or "settings set" or "transfer" or "txn" or "import" or "lease grant" or "lease revoke"
-            or "upgrade finalize"
+            or "upgrade finalize" or "quota set" or "quota delete"
             || (command.StartsWith("member ", StringComparison.Ordinal) && command != "member list");
         return isWrite ? "not applied. " : "";
     }
@@ -79,6 +81,7 @@ internal static class RequestErrors
         "upgrade finalize" => "check the rules version (kvctl status)",
         "compact" => "check the compacted revision (kvctl status -o json)",
         "settings set" => "check the settings (kvctl settings)",
+        "quota set" or "quota delete" => "check the quotas (kvctl quota list)",
         "lease grant" or "lease revoke" => "look at kvctl lease list",
         _ when command.StartsWith("member ", StringComparison.Ordinal) => "check the members (kvctl member list)",
         _ => "read the key",

@@ -23,7 +23,7 @@ public sealed class CoordinationCheckTests : IDisposable
 
         foreach (string report in new[] { ran.Text, await File.ReadAllTextAsync(_report) })
         {
-            Assert.All([.. Violations, "a lease, a session or a lock broke a rule", "lock grants"],
+            Assert.All([.. Violations, "a lease, a session, a lock or a quota broke a rule", "lock grants"],
                 (string words) => Assert.Contains(words, report, StringComparison.Ordinal));
         }
 

@@ -35,6 +35,7 @@ public sealed class DoctorCommandTests : IDisposable
         ["warning limits: n2 has 900 client connections"] = Second(status => status with { Connections = new(900, 1000, "max-memory") }),
         ["warning limits: n2 may open too few files"] = Second(status => status with { Connections = new(1, 800, "open-files") }),
         ["warning limits: The store uses 85 %"] = Second(status => status with { Quota = new(900, 50, 1000) }),
+        ["warning limits: Prefixes at or near their quota: tenant/ (90 %)."] = cluster => cluster.Quota = cluster.Quota with { MaxKeys = 10 },
         ["error limits: The store is at or near its quota"] = Second(status => status with { Quota = new(950, 0, 1000, Alarm: true) }),
         ["error limits: The cluster is read-only"] = Second(status => status with { Quota = new(1, 0, 1000, Alarm: true, ReadOnly: true) }),
         ["skipped limits: The size of the store is hidden"] = cluster => cluster.Every = status => status with { Quota = new(LimitBytes: 1000) },

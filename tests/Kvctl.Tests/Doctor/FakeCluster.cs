@@ -23,6 +23,9 @@ internal sealed class FakeCluster : IDisposable
     /// <summary>The response to <c>/v1/backups</c>, by the member's number.</summary>
     public Func<int, Reply> Backups { get; set; } = _ => BackupsOf(TimeSpan.FromMinutes(10));
 
+    /// <summary>The quota of the prefix <c>tenant/</c>.</summary>
+    public PrefixQuotaInfo Quota { get; set; } = new(UsedBytes: 89, UsedKeys: 9, MaxBytes: 100, Prefix: "tenant/");
+
     /// <summary>More fields for every status, each with a leading comma.</summary>
     public string UnknownFields { get; set; } = "";
 
@@ -44,7 +47,8 @@ internal sealed class FakeCluster : IDisposable
         "/v1/status" => Reply.Json(200, JsonSerializer.Serialize(StatusOf(number), ApiJson.Default.NodeStatus)[..^1] + UnknownFields + "}"),
         "/v1/cluster" => Reply.Json(200, JsonSerializer.Serialize(Members(), ApiJson.Default.ClusterStatus)),
         "/v1/backups" => Backups(number),
-        "/metrics" => Reply.Json(200, "raftstore_formed 1\n"),
+        "/v1/quotas" => Reply.Json(200, JsonSerializer.Serialize(new PrefixQuotaList(7, [Quota]), ApiJson.Default.PrefixQuotaList)),
+        "/metrics" => Reply.Json(200, $"raftstore_formed 1\nraftstore_prefix_quota_used_bytes{{prefix=\"{Quota.Prefix}\"}} 89\n"),
         _ => Reply.Problem(403, "forbidden", outcome: null),
     };
 

@@ -132,6 +132,7 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
             (HttpMethod.Patch, "/v1/cluster/settings", """{"keyBytesMax":65536}"""),
             (HttpMethod.Patch, "/v1/cluster/settings", """{"quotaBytes":0,"rangeKeysMax":0,"historyAge":"none"}"""),
             (HttpMethod.Patch, "/v1/cluster/settings", """{"clientLeasesMax":1000,"historyPercent":30}"""),
+            (HttpMethod.Put, "/v1/quotas?prefix=quota/", """{"maxBytes":1024}"""),
             (HttpMethod.Post, "/v3/auth/role/add", """{"name":"system:node 1"}"""),
             (HttpMethod.Put, "/v1/auth/roles/long", $$"""{"permissions":[{"prefix":"{{longKey}}","access":"read"}]}"""),
             (HttpMethod.Put, "/v1/auth/roles/app", """{"permissions":[{"prefix":"app/","access":"readwrite"}],"admin":["metrics"]}"""),

@@ -7,6 +7,7 @@ using RaftStore.Kv.Store;
 using RaftStore.Kv.Tables;
 using RaftStore.Kv.Tests.Properties;
 using RaftStore.Kv.Tests.Support;
+using RaftStore.Kv.Tests.Tables;
 
 namespace RaftStore.Kv.Tests.Archive;
 
@@ -91,6 +92,33 @@ public sealed class ChangeReplayTests
 
         Assert.NotNull(Restore(backup, [Archive(1)], lastRevision: 1).Table<AuthView>().FindUser("root"));
         Assert.False(Restore(backup, [Archive(1)], lastTimeMs: 9).Table<AuthView>().IsEnabled);
+    }
+
+    [Fact]
+    public void Replay_QuotasChanged_HasTheirLimitsAndTheUsageOfTheRestoredKeys()
+    {
+        Step.UpgradeTo(RulesVersion.V5).ApplyTo(_store);
+        Array.ForEach([QuotaTests.Set("gone", 9), QuotaTests.Set("kept", 9), Put("kept1"), Put("new1")], command => Apply(command));
+        (byte[] backup, long revision) = (SnapshotBytes.Write(_store.Current), _store.Current.Revision);
+        Array.ForEach([QuotaTests.Set("gone"), QuotaTests.Set("kept", 99), Put("kept2"), Put("new2"), QuotaTests.Set("new", 1)], command => Apply(command));
+
+        IReadOnlyList<PrefixQuota> quotas = Restore(backup, [Archive(revision)]).Table<QuotasView>().All;
+
+        Assert.Equal([("kept", 99, 12), ("new", 1, 10)], quotas.Select(quota => (quota.Name, quota.MaxBytes, quota.UsedBytes)));
+    }
+
+    // A changed hash makes the leader archive at once.
+    [Fact]
+    public void HashOfTables_OnlyTheUsageOfAQuotaChanged_IsTheSame()
+    {
+        Step.UpgradeTo(RulesVersion.V5).ApplyTo(_store);
+        Apply(QuotaTests.Set("a", 9));
+        UInt128 before = ChangeWriter.HashOfTables(_store.Current);
+
+        Apply(Put("a"));
+        Assert.Equal(before, ChangeWriter.HashOfTables(_store.Current));
+        Apply(QuotaTests.Set("a", 10));
+        Assert.NotEqual(before, ChangeWriter.HashOfTables(_store.Current));
     }
 
     [Fact]
@@ -195,6 +223,7 @@ public sealed class ChangeReplayTests
             KvView restored = Restore(backup, lists, revision);
             Assert.Equal(revision, restored.Revision);
             Assert.Equal(items, Items(restored));
+            QuotaTests.AssertExactUsage(restored);
             Assert.Equal(restored.Hash, SnapshotBytes.Load(SnapshotBytes.Write(restored)).Current.Hash);
         }
 

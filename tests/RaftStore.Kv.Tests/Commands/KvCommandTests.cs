@@ -39,6 +39,7 @@ public sealed class KvCommandTests
             Removals = [new AuthAccount("u", IsToken: false, 5, "", 0, 0, [])],
         }).Encode().ToArray(),
         new LoginCommand(new Kv.Tables.Login(1, 2, 3, 4), 5).Encode().ToArray(),
+        new SetQuotaCommand("a/"u8.ToArray(), MaxBytes: 258).Encode().ToArray(),
     ];
 
     public static TheoryData<int> SampleNumbers => [.. Enumerable.Range(0, Samples.Length)];
@@ -101,6 +102,10 @@ public sealed class KvCommandTests
         Assert.Equal("0F010000" + "03000000" + "0700000000000000" + "6A6F62" + "FF", Convert.ToHexString(FencedCommand.Encode("job", 7, [0xFF]).Span));
         Assert.Equal("10010000" + "02" + "7831" + "FF", Convert.ToHexString(IdempotentCommand.Encode("x1", [0xFF]).Span));
     }
+
+    [Fact]
+    public void SetQuota_Encoded_HasGoldenBytes() =>
+        Assert.Equal("16010000" + "02000000" + "0201000000000000" + "0000000000000010" + "612F", Convert.ToHexString(Samples[^1]));
 
     [Fact]
     public void Request_OnlyForTheLeaderOrATransaction_IsRefused()
@@ -205,6 +210,7 @@ public sealed class KvCommandTests
             14 => Read<ReleaseLockCommand>(sample).Encode().ToArray(),
             17 => sample,
             18 => Read<LoginCommand>(sample).Encode().ToArray(),
+            22 => Read<SetQuotaCommand>(sample).Encode().ToArray(),
             _ => Read<ExpireLeasesCommand>(sample).Encode().ToArray(),
         });
 
@@ -333,8 +339,8 @@ public sealed class KvCommandTests
             {
                 foreach (byte[] sample in Samples)
                 {
-                    // A renewal needs memory for its list of leases, a lock for its name, and a change of roles for them.
-                    count += sample[0] is 9 or 12 or 14 or 17 || KvCommand.Check(sample) is null ? 1 : 0;
+                    // A renewal needs memory for its list of leases, a lock for its name, a change of roles for them, and a quota for its prefix.
+                    count += sample[0] is 9 or 12 or 14 or 17 or 22 || KvCommand.Check(sample) is null ? 1 : 0;
                 }
             }
 

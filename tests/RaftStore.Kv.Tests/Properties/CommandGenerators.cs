@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using System.Text;
 using CsCheck;
 using RaftStore.Kv.Auth;
 using RaftStore.Kv.Commands;
@@ -45,6 +46,13 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
             (6, Bytes.Of("a")), (3, Bytes.Of("a\0")), (6, Bytes.Of("b")), (3, Bytes.Of("c")), (1, [0]),
             (1, [.. Enumerable.Repeat(byte.MaxValue, HardLimits.MaxKeyBytes)])),
         Gen.Frequency((4, []), (4, Bytes.Of("x")), (4, Bytes.Of("y")), (1, new byte[IdempotentCommand.MaxResultBytes])));
+
+    /// <summary>Sets and removes quotas on nested and binary prefixes, with limits that the small keys and values reach.</summary>
+    internal static Gen<byte[]> Quota { get; } = Gen.Select(
+        Gen.OneOf("", "a", "a\0", "b", "\0", "\u00FF").Select(text => Encoding.Latin1.GetBytes(text)),
+        Gen.OneOf(Gen.Const(KvLimits.None), Gen.Long[0, 12]),
+        Gen.OneOf(Gen.Const(KvLimits.None), Gen.Long[0, 3]),
+        (prefix, maxBytes, maxKeys) => Encode(new SetQuotaCommand(prefix, maxBytes, maxKeys)));
 
     /// <summary>Turns permissions on. Root has all; account 3 has the prefix a, 4 has b, 5 may only write, and 6 may only read.</summary>
     internal static byte[] EnableAuth { get; } = Encode(new AuthChange(0, IsEnabled: true)
@@ -121,6 +129,7 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
             AuthRecord (name, isToken, numbers, secret, roles) => new AuthAccount(name, isToken, numbers[0], secret, numbers[1], numbers[2], roles)));
 
     private Gen<byte[]> Administration => Gen.OneOf(
+        Quota,
         Positive.Select(CompactCommand.Encode),
         Gen.OneOf(1, 6, BumpRevisionCommand.MaxRevision).Select(revision => Encode(new BumpRevisionCommand(revision))),
         Gen.Select(Gen.OneOf([.. KvSetting.All]), Gen.Int[0, 2],

@@ -13,7 +13,7 @@ public sealed partial class OpenApiTests(OneNode node)
         JsonNode paths = (await DocumentAsync())["paths"]!;
         MappedRoute[] routes = [.. MappedRoute.Of(node.Server).Where(route => route.Path.StartsWith("/v1/", StringComparison.Ordinal))];
 
-        Assert.Equal(routes.Length, paths.AsObject().Count);
+        Assert.Equal(routes.DistinctBy(route => route.Path).Count(), paths.AsObject().Count);
         Assert.All(routes.SelectMany(route => route.Methods, (route, method) => (route.Path, method)), endpoint =>
         {
             string path = endpoint.Path.Replace("**", "", StringComparison.Ordinal);

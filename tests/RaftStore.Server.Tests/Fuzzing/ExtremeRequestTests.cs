@@ -57,6 +57,7 @@ public sealed partial class ExtremeRequestTests : IAsyncLifetime
             """,
         ["/v1/leases"] = """{"ttl":"1h","id":"7"}""",
         ["/v1/locks/{**name}"] = """{"ttl":"1s","wait":"1ms","owner":"a"}""",
+        ["/v1/quotas"] = """{"maxBytes":1073741824,"maxKeys":1000}""",
         ["/v1/compact"] = """{"revision":2}""",
         ["/v1/revision/bump"] = """{"above":2}""",
         ["/v1/cluster/settings"] = """{"quotaBytes":8589934592,"historyAge":"10m"}""",

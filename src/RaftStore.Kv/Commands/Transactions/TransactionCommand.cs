@@ -78,7 +78,7 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
         KvStatus status = cost.Status;
         if (status != KvStatus.Done)
         {
-            entry.Result = entry.Unchanged(status);
+            entry.Result = entry.Unchanged(status) with { Quota = cost.Exceeded };
             yield break;
         }
 

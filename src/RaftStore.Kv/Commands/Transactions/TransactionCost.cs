@@ -48,6 +48,9 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     /// <summary>After <see cref="Check"/>: why the transaction must be refused, or <see cref="KvStatus.Done"/>.</summary>
     internal KvStatus Status { get; private set; }
 
+    /// <summary>After <see cref="Check"/>: the quota of a prefix that refuses the transaction, or null.</summary>
+    internal PrefixQuota? Exceeded { get; private set; }
+
     /// <summary>After <see cref="Check"/>: the budget for returning range items inline in the result.</summary>
     internal InlineItemBudget Inline => _measuresRanges
         ? InlineItemBudget.Unlimited
@@ -72,7 +75,19 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
         }
 
         Status = Add(chosen) is not KvStatus.Done and var refusal ? refusal
-            : _needsOldVersions && ChangesNeededKey(chosen, new SortedSet<byte[]>(KeyOrder)) ? KvStatus.KeyNotFound : CheckWrites();
+            : _needsOldVersions && ChangesNeededKey(chosen, new SortedSet<byte[]>(KeyOrder)) ? KvStatus.KeyNotFound : KvStatus.Done;
+        if (Status == KvStatus.Done && _putBytes > 0 && state is { Quotas.Count: > 0 })
+        {
+            TransactionQuotaCheck quotas = new(state);
+            foreach (object? pause in quotas.Check(chosen))
+            {
+                yield return pause;
+            }
+
+            Exceeded = quotas.Exceeded;
+        }
+
+        Status = Status != KvStatus.Done ? Status : Exceeded is not null ? KvStatus.PrefixQuotaReached : CheckWrites();
     }
 
     private static long BytesOf(KeyVersion? version) => version is { } live ? KvResult.ItemBytes + live.StoredBytes : 0;

@@ -74,7 +74,9 @@ internal static class EtcdErrors
             _ when type == ProblemType.Timeout || type == ProblemType.NotProposed || type == ProblemType.NoLeader
                 => (StatusCode.Unavailable, "request timed out"),
             _ when type == ProblemType.Overloaded || type == ProblemType.RateLimited => (StatusCode.ResourceExhausted, "too many requests"),
-            _ when type == ProblemType.LeaseLimit => (StatusCode.ResourceExhausted, problem.Detail),
+
+            // etcd's clients do not retry this code. The message is not etcd's "database space exceeded", which would mean that the whole cluster is full.
+            _ when type == ProblemType.LeaseLimit || type == ProblemType.PrefixQuotaReached => (StatusCode.ResourceExhausted, problem.Detail),
             _ when type == ProblemType.QuotaReached || type == ProblemType.DiskFull => (StatusCode.ResourceExhausted, "mvcc: database space exceeded"),
             _ when type == ProblemType.Compacted => (StatusCode.OutOfRange, "mvcc: required revision has been compacted"),
             _ when type == ProblemType.FutureRevision => (StatusCode.OutOfRange, "mvcc: required revision is a future revision"),

@@ -27,6 +27,7 @@ internal static class HttpEndpoints
         MapLeases(routes.Group("Leases", "leases", RequiredPermission.Authenticated));
         MapLocks(routes.Group("Locks", "locks", RequiredPermission.Keys));
         MapMaintenance(routes.Group("Maintenance", "settings", RequiredPermission.Settings));
+        MapQuotas(routes.Group("Quotas", "quotas", RequiredPermission.Settings));
         MapCluster(routes.Group("Cluster", "members", RequiredPermission.Members).RequireNodeState(RequiredNodeState.Running));
         MapAuth(routes.Group("Auth", "auth", RequiredPermission.Auth));
         MapFaults(routes.Group("Faults", "faults", RequiredPermission.Faults).RequireNodeState(RequiredNodeState.None));
@@ -146,6 +147,17 @@ internal static class HttpEndpoints
         routes.MapGetAndHead("/v1/backups", routes.Create<BackupsEndpoint>().GetAsync).RequirePermission(RequiredPermission.Metrics)
             .RequireNodeState(RequiredNodeState.Bootstrapped).WithMetricName("backups")
             .Describe<BackupStatus>("Show the automatic backups");
+    }
+
+    private static void MapQuotas(IEndpointRouteBuilder routes)
+    {
+        QuotaEndpoints quotas = routes.Create<QuotaEndpoints>();
+        routes.MapGet("/v1/quotas", quotas.ListAsync).RequirePermission(RequiredPermission.Authenticated)
+            .Describe<PrefixQuotaList>("List the quotas of prefixes with their usage", "consistency");
+        routes.MapPut("/v1/quotas", quotas.SetAsync)
+            .Describe<SetQuotaRequest, PrefixQuotaInfo>("Set the quota of a prefix", "prefix prefix64");
+        routes.MapDelete("/v1/quotas", quotas.DeleteAsync)
+            .Describe<PrefixQuotaInfo>("Delete the quota of a prefix", "prefix prefix64");
     }
 
     private static void MapCluster(IEndpointRouteBuilder routes)

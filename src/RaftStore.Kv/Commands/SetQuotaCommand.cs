@@ -1,0 +1,114 @@
+using System.Collections;
+using RaftStore.Kv.Auth;
+using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.State;
+
+namespace RaftStore.Kv.Commands;
+
+/// <summary>Sets or removes the quota of a prefix. It creates no revision and deletes no key, even if the prefix already uses more than the quota
+/// allows.</summary>
+/// <param name="Prefix">At most <see cref="PrefixQuota.MaxPrefixBytes"/>.</param>
+/// <param name="MaxBytes">From 0 to <see cref="KvLimits.None"/>.</param>
+/// <param name="MaxKeys">From 0 to <see cref="KvLimits.None"/>. If both limits are <c>None</c>, the quota is removed.</param>
+/// <remarks><see cref="KvResult.Quota"/> is the new quota, or the one that was removed; null if there was none to remove.
+/// <code>
+///  0  kind 22, format 1, flags 0, 0
+///  4  u32  bytes of the prefix
+///  8  i64  the limit on bytes
+/// 16  i64  the limit on keys
+/// 24  the prefix
+/// </code>
+/// </remarks>
+public readonly record struct SetQuotaCommand(ReadOnlyMemory<byte> Prefix, long MaxBytes = KvLimits.None, long MaxKeys = KvLimits.None)
+    : ICommand<SetQuotaCommand>, IKvCommand
+{
+    internal const byte Kind = 22;
+
+    private const int HeaderBytes = 24;
+
+    static byte ICommand<SetQuotaCommand>.Kind => Kind;
+
+    /// <inheritdoc/>
+    public bool HasValidKeys => Prefix.Length <= PrefixQuota.MaxPrefixBytes;
+
+    /// <inheritdoc/>
+    public int ValueBytes => 0;
+
+    private PrefixQuota Limits => new(Prefix, MaxBytes, MaxKeys);
+
+    /// <inheritdoc/>
+    public ReadOnlyMemory<byte> Encode()
+    {
+        byte[] command = [.. new byte[HeaderBytes], .. Prefix.Span];
+        CommandLayout.WriteStart(command, Kind);
+        BinaryPrimitives.WriteInt32LittleEndian(command.AsSpan(4), Prefix.Length);
+        BinaryPrimitives.WriteInt64LittleEndian(command.AsSpan(8), MaxBytes);
+        BinaryPrimitives.WriteInt64LittleEndian(command.AsSpan(16), MaxKeys);
+        return Limits.IsValid ? command : throw new ArgumentException("The quota's prefix is too long, or a limit is out of range.");
+    }
+
+    /// <summary>Sets or removes the quota, as the caller enumerates. For a new quota, each step measures a few of the prefix's keys.</summary>
+    internal IEnumerable Execute(KvState state)
+    {
+        PrefixQuota? existing = state.Quotas.Find(Prefix.Span);
+        (long bytes, long keys) = (existing?.UsedBytes ?? 0, existing?.UsedKeys ?? 0);
+        ItemVisitor add = (in KvItemSpan item) =>
+        {
+            (bytes, keys) = (bytes + item.Length, keys + 1);
+            return true;
+        };
+
+        RangeScan? scan = existing is null && Limits.HasLimit ? new(state.Versions, KeyRange.Prefix(Prefix), ChangeId.Latest) : null;
+        while (scan is { IsOver: false })
+        {
+            scan.VisitBatch(add, RangeScan.KeysPerStep);
+            state.Steps++;
+            yield return null;
+        }
+
+        state.Quotas.Set(Limits with { UsedBytes = bytes, UsedKeys = keys, Refusals = existing?.Refusals ?? 0 });
+    }
+
+    /// <remarks>The number of quotas is bounded, and an administrator needs them most when the store is full.</remarks>
+    static bool ICommand<SetQuotaCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
+
+    static bool ICommand<SetQuotaCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) => true;
+
+    static string? ICommand<SetQuotaCommand>.Read(ReadOnlySpan<byte> bytes, out SetQuotaCommand command)
+    {
+        command = default;
+        if (bytes.Length < HeaderBytes || bytes[2] != 0 || bytes[3] != 0 || BinaryPrimitives.ReadUInt32LittleEndian(bytes[4..]) != bytes.Length - HeaderBytes)
+        {
+            return FormattableString.Invariant($"{bytes.Length} bytes with flags {bytes[2]} and condition {bytes[3]} do not set a quota");
+        }
+
+        command = new SetQuotaCommand(
+            bytes[HeaderBytes..].ToArray(), BinaryPrimitives.ReadInt64LittleEndian(bytes[8..]), BinaryPrimitives.ReadInt64LittleEndian(bytes[16..]));
+        return command.Limits.IsValid ? null : "a quota's prefix is too long, or its limit is out of range";
+    }
+
+    bool ICommand<SetQuotaCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => permissions.Admin.HasFlag(AdminPermissions.Settings);
+
+    KvResult ICommand<SetQuotaCommand>.Apply(AppliedEntry entry)
+    {
+        KvState state = entry.State;
+        PrefixQuota? existing = state.Quotas.Find(Prefix.Span);
+        if (existing is null && Limits.HasLimit && state.Quotas.Count >= (state.Rules >= RulesVersion.V5 ? PrefixQuota.MaxCount : 0))
+        {
+            return entry.Unchanged(KvStatus.TooManyQuotas);
+        }
+
+        entry.ContinueWith(ExecuteAndReport(entry, existing));
+        return entry.Result;
+    }
+
+    private IEnumerator ExecuteAndReport(AppliedEntry entry, PrefixQuota? existing)
+    {
+        foreach (object? pause in Execute(entry.State))
+        {
+            yield return pause;
+        }
+
+        entry.Result = entry.Unchanged(KvStatus.Done) with { Quota = entry.State.Quotas.Find(Prefix.Span) ?? existing };
+    }
+}

@@ -1,0 +1,115 @@
+using System.Collections;
+using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.State;
+using RaftStore.Kv.Tables;
+
+namespace RaftStore.Kv.Commands.Transactions;
+
+/// <summary>Checks a transaction's net effect against the quotas of prefixes, before anything changes. The order of its puts and deletes matters only for a
+/// key that it changes more than once.</summary>
+internal sealed class TransactionQuotaCheck(KvState state)
+{
+    private static readonly Comparer<WrittenKey> KeyOrder = Comparer<WrittenKey>.Create((left, right) => left.Key.Span.SequenceCompareTo(right.Key.Span));
+
+    private static readonly Comparer<QuotaTable.Meter> InnermostFirst = Comparer<QuotaTable.Meter>.Create((left, right) => right.Position - left.Position);
+
+    /// <summary>The puts that have a quota, and that no later operation overwrites or deletes.</summary>
+    private readonly SortedSet<WrittenKey> _puts = new(KeyOrder);
+    private readonly List<KeyRange> _deletes = [];
+
+    /// <summary>After <see cref="Check"/>: the quota that refuses the transaction, or null.</summary>
+    internal PrefixQuota? Exceeded { get; private set; }
+
+    /// <summary>Checks the chosen branch, as the caller enumerates. Deleted keys are measured only if the puts need their space.</summary>
+    internal IEnumerable Check(TransactionBranch branch)
+    {
+        Add(branch);
+        RangeSet deleted = new(_deletes);
+        foreach ((QuotaTable.Meter meter, QuotaGrowth ofPuts) in GrowthOfPuts(deleted))
+        {
+            if (meter.Allows(ofPuts))
+            {
+                continue;
+            }
+
+            QuotaGrowth growth = ofPuts;
+            ItemVisitor subtract = (in KvItemSpan item) =>
+            {
+                growth += QuotaGrowth.Of(item.Length, bytesAfter: 0);
+                return true;
+            };
+
+            foreach (KeyRange range in deleted.Within(KeyRange.Prefix(meter.Prefix)).TakeWhile(_ => !meter.Allows(growth)))
+            {
+                for (RangeScan scan = new(state.Versions, range, ChangeId.Latest); !scan.IsOver && !meter.Allows(growth);)
+                {
+                    scan.VisitBatch(subtract, RangeScan.KeysPerStep);
+                    yield return null;
+                }
+            }
+
+            if (!meter.Allows(growth))
+            {
+                Exceeded = state.Quotas.Refuse(meter);
+                yield break;
+            }
+        }
+    }
+
+    /// <summary>The growth of each quota by the puts alone. A key that is deleted and put again counts as new here, and as deleted later.</summary>
+    private SortedDictionary<QuotaTable.Meter, QuotaGrowth> GrowthOfPuts(RangeSet deleted)
+    {
+        SortedDictionary<QuotaTable.Meter, QuotaGrowth> sums = new(InnermostFirst);
+        foreach (WrittenKey put in _puts)
+        {
+            QuotaGrowth growth = QuotaGrowth.Of(deleted.Contains(put.Key.Span) ? 0 : put.BytesBefore, put.BytesAfter);
+            for (QuotaTable.Meter? meter = state.Quotas.Innermost(put.Key.Span); meter is not null; meter = meter.Outer)
+            {
+                sums[meter] = sums.GetValueOrDefault(meter) + growth;
+            }
+        }
+
+        return sums;
+    }
+
+    private void Add(TransactionBranch branch)
+    {
+        for (int i = 0; i < branch.Operations.Length; i++)
+        {
+            (ReadOnlyMemory<byte> command, TransactionBranch? nested) = branch.Operations[i];
+            if (nested is not null)
+            {
+                Add(nested);
+            }
+            else if (CommandLayout.TryRead(command.Span, out PutCommand put) && state.Quotas.Innermost(put.Key) is not null)
+            {
+                int bytesBefore = state.Versions.Find(put.Key, branch.LikelyLeaves?[i]).Live?.StoredBytes ?? 0;
+                WrittenKey written = new(PutCommand.KeyOf(command), bytesBefore, put.BytesAfter(bytesBefore));
+                _puts.Remove(written);
+                _puts.Add(written);
+            }
+            else if (CommandLayout.TryRead(command.Span, out DeleteCommand delete))
+            {
+                AddDelete(KeyRange.Only(delete.Key.ToArray()));
+            }
+            else if (CommandLayout.TryRead(command.Span, out DeleteRangeCommand deleteRange))
+            {
+                AddDelete(deleteRange.Range);
+            }
+        }
+    }
+
+    private void AddDelete(KeyRange range)
+    {
+        _deletes.Add(range);
+        WrittenKey start = new(range.Start, 0, 0);
+        while (_puts.Count > 0 && KeyOrder.Compare(start, _puts.Max) <= 0 && _puts.GetViewBetween(start, _puts.Max).Min is var first
+            && range.Contains(first.Key.Span))
+        {
+            _puts.Remove(first);
+        }
+    }
+
+    /// <summary>A key, and the size of its key and value before and after the transaction.</summary>
+    private readonly record struct WrittenKey(ReadOnlyMemory<byte> Key, int BytesBefore, int BytesAfter);
+}

@@ -1,0 +1,93 @@
+using System.Text.Unicode;
+
+namespace RaftStore.Kv;
+
+/// <summary>The quota of a prefix, and its usage. Usage counts the live keys that begin with the prefix, and their values. History does not count.</summary>
+/// <param name="Prefix">Any bytes, at most <see cref="MaxPrefixBytes"/>. The empty prefix covers every key.</param>
+/// <param name="MaxBytes">The limit on the bytes of keys and values, or <see cref="KvLimits.None"/>.</param>
+/// <param name="MaxKeys">The limit on the number of keys, or <see cref="KvLimits.None"/>.</param>
+/// <remarks>
+/// Encoded, in snapshots and results:
+/// <code>
+///  0  i64  the limit on bytes
+///  8  i64  the limit on keys
+/// 16  i64  bytes used
+/// 24  i64  keys used
+/// 32  u32  bytes of the prefix
+/// 36  the prefix
+/// </code>
+/// </remarks>
+public sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix, long MaxBytes, long MaxKeys, long UsedBytes = 0, long UsedKeys = 0)
+{
+    /// <summary>The maximum number of quotas. Each quota adds up to five series to the metrics, and a record to each file of archived changes.</summary>
+    public const int MaxCount = 4096;
+
+    /// <summary>The longest prefix, in bytes. All prefixes together take at most 1 MiB.</summary>
+    public const int MaxPrefixBytes = 256;
+
+    private const int HeaderBytes = 36;
+
+    /// <summary>How many writes this node has seen the quota refuse since it loaded its state. Not part of the replicated state.</summary>
+    public long Refusals { get; init; }
+
+    /// <summary>The prefix for messages and metrics. Control characters, quotes, '%' and '\' are percent-encoded. If the prefix is not UTF-8, so is every
+    /// byte above 127.</summary>
+    public string Name
+    {
+        get
+        {
+            bool isText = Utf8.IsValid(Prefix.Span);
+            bool IsEscaped(byte part) => part is < 32 or 127 || "\"'%\\"u8.Contains(part) || (part > 127 && !isText);
+            return Encoding.UTF8.GetString(
+                [.. Prefix.ToArray().SelectMany(part => IsEscaped(part) ? Encoding.ASCII.GetBytes($"%{Convert.ToHexString([part])}") : [part])]);
+        }
+    }
+
+    /// <summary>False if the quota limits nothing.</summary>
+    internal bool HasLimit => MaxBytes != KvLimits.None || MaxKeys != KvLimits.None;
+
+    internal bool IsValid => Prefix.Length <= MaxPrefixBytes && IsNumber(MaxBytes) && IsNumber(MaxKeys) && IsNumber(UsedBytes) && IsNumber(UsedKeys);
+
+    internal int EncodedBytes => HeaderBytes + Prefix.Length;
+
+    /// <summary>Decodes a quota, and advances <paramref name="source"/> past it.</summary>
+    /// <returns>Null if the bytes are not a quota.</returns>
+    internal static PrefixQuota? Read(ref ReadOnlySpan<byte> source)
+    {
+        long length = source.Length < HeaderBytes ? long.MaxValue : BinaryPrimitives.ReadUInt32LittleEndian(source[32..]);
+        if (length > Math.Min(MaxPrefixBytes, source.Length - HeaderBytes))
+        {
+            return null;
+        }
+
+        PrefixQuota quota = new(
+            source.Slice(HeaderBytes, (int)length).ToArray(),
+            MaxBytes: BinaryPrimitives.ReadInt64LittleEndian(source),
+            MaxKeys: BinaryPrimitives.ReadInt64LittleEndian(source[8..]),
+            UsedBytes: BinaryPrimitives.ReadInt64LittleEndian(source[16..]),
+            UsedKeys: BinaryPrimitives.ReadInt64LittleEndian(source[24..]));
+        source = source[quota.EncodedBytes..];
+        return quota.IsValid && quota.HasLimit ? quota : null;
+    }
+
+    /// <summary>Writes <see cref="EncodedBytes"/> bytes.</summary>
+    internal void Write(Span<byte> target)
+    {
+        BinaryPrimitives.WriteInt64LittleEndian(target, MaxBytes);
+        BinaryPrimitives.WriteInt64LittleEndian(target[8..], MaxKeys);
+        BinaryPrimitives.WriteInt64LittleEndian(target[16..], UsedBytes);
+        BinaryPrimitives.WriteInt64LittleEndian(target[24..], UsedKeys);
+        BinaryPrimitives.WriteInt32LittleEndian(target[32..], Prefix.Length);
+        Prefix.Span.CopyTo(target[HeaderBytes..]);
+    }
+
+    /// <summary>The hash of the replicated fields.</summary>
+    internal UInt128 Hash()
+    {
+        Span<byte> record = stackalloc byte[EncodedBytes];
+        Write(record);
+        return Hash128.Of(record);
+    }
+
+    private static bool IsNumber(long number) => number is >= 0 and <= KvLimits.None;
+}

@@ -1,0 +1,233 @@
+using System.Collections.Immutable;
+
+namespace RaftStore.Kv.Tables;
+
+/// <summary>A change in the usage of a quota; negative if the usage shrinks.</summary>
+internal readonly record struct QuotaGrowth(long Bytes, long Keys)
+{
+    /// <summary>The growth if one key changes. The sizes include the key, and are 0 while the key does not exist.</summary>
+    internal static QuotaGrowth Of(int bytesBefore, int bytesAfter) => new(bytesAfter - bytesBefore, Math.Sign(bytesAfter) - Math.Sign(bytesBefore));
+
+    public static QuotaGrowth operator +(QuotaGrowth left, QuotaGrowth right) => new(left.Bytes + right.Bytes, left.Keys + right.Keys);
+}
+
+/// <summary>The quotas of prefixes, and their usage.</summary>
+/// <remarks>The quotas are sorted by prefix, and each one points to the next quota that encloses it. So a key's quotas are found with one binary search. A
+/// write only changes counters, and allocates nothing. <see cref="Freeze"/> then updates the view for the quotas that have changed.</remarks>
+internal sealed class QuotaTable : StateTable
+{
+    private readonly List<Meter> _meters = [];
+    private readonly List<Meter> _changed = [];
+    private QuotasView _view = new([], 0);
+    private long _storedBytes;
+
+    internal int Count => _meters.Count;
+
+    /// <inheritdoc/>
+    internal override long StoredBytes => _storedBytes;
+
+    /// <summary>The quota of exactly this prefix, or null.</summary>
+    internal PrefixQuota? Find(ReadOnlySpan<byte> prefix) => Search(prefix) is >= 0 and int position ? _meters[position].Read() : null;
+
+    /// <summary>The quota with the longest prefix of a key, or null. <see cref="Meter.Outer"/> leads to the key's other quotas.</summary>
+    internal Meter? Innermost(ReadOnlySpan<byte> key)
+    {
+        int position = Search(key);
+        return position >= 0 ? _meters[position] : Enclosing(~position, key);
+    }
+
+    /// <summary>Checks the change of one key against all of its quotas.</summary>
+    /// <returns>The quota that refuses the change, or null.</returns>
+    internal PrefixQuota? Check(ReadOnlySpan<byte> key, QuotaGrowth growth)
+    {
+        for (Meter? meter = Innermost(key); meter is not null; meter = meter.Outer)
+        {
+            if (!meter.Allows(growth))
+            {
+                return Refuse(meter);
+            }
+        }
+
+        return null;
+    }
+
+    /// <summary>Counts a refusal, and returns the quota for the result.</summary>
+    internal PrefixQuota Refuse(Meter meter)
+    {
+        meter.Refusals++;
+        MarkChanged(meter);
+        return meter.Read();
+    }
+
+    /// <summary>Adds the change of one key to the usage of all of its quotas.</summary>
+    internal void Charge(ReadOnlySpan<byte> key, QuotaGrowth growth)
+    {
+        for (Meter? meter = growth == default ? null : Innermost(key); meter is not null; meter = meter.Outer)
+        {
+            meter.Used += growth;
+            MarkChanged(meter);
+        }
+    }
+
+    /// <summary>Adds or replaces a quota, including its usage. A quota without limits is removed.</summary>
+    internal void Set(PrefixQuota quota)
+    {
+        Freeze();
+        (ImmutableList<PrefixQuota> all, UInt128 hash) = (_view.Items, _view.Hash);
+        int position = Search(quota.Prefix.Span);
+        if (position >= 0)
+        {
+            (all, hash) = (all.RemoveAt(position), unchecked(hash - all[position].Hash()));
+            _meters.RemoveAt(position);
+            _storedBytes -= TableView.RecordHeaderBytes + quota.EncodedBytes;
+        }
+
+        position = position >= 0 ? position : ~position;
+        if (quota.HasLimit)
+        {
+            (all, hash) = (all.Insert(position, quota), unchecked(hash + quota.Hash()));
+            _meters.Insert(position, new Meter(quota));
+            _storedBytes += TableView.RecordHeaderBytes + quota.EncodedBytes;
+        }
+
+        for (; position < _meters.Count; position++)
+        {
+            Meter meter = _meters[position];
+            (meter.Position, meter.Outer) = (position, Enclosing(position, meter.Prefix.Span));
+        }
+
+        _view = new QuotasView(all, hash);
+    }
+
+    internal override QuotasView Freeze()
+    {
+        if (_changed.Count > 0)
+        {
+            (ImmutableList<PrefixQuota> all, UInt128 hash) = (_view.Items, _view.Hash);
+            foreach (Meter meter in _changed)
+            {
+                PrefixQuota quota = meter.Read();
+                (all, hash) = (all.SetItem(meter.Position, quota), unchecked(hash - all[meter.Position].Hash() + quota.Hash()));
+                meter.IsChanged = false;
+            }
+
+            _changed.Clear();
+            _view = new QuotasView(all, hash);
+        }
+
+        return _view;
+    }
+
+    internal override bool TryRestore(ReadOnlySpan<byte> record)
+    {
+        if (PrefixQuota.Read(ref record) is not { } quota || !record.IsEmpty || Count == PrefixQuota.MaxCount || Search(quota.Prefix.Span) != ~Count)
+        {
+            return false;
+        }
+
+        Set(quota);
+        return true;
+    }
+
+    /// <returns>The position of the prefix, or the complement of the position where it belongs.</returns>
+    private int Search(ReadOnlySpan<byte> prefix)
+    {
+        int low = 0;
+        for (int high = _meters.Count; low < high;)
+        {
+            int middle = (low + high) >> 1;
+            int order = _meters[middle].Prefix.Span.SequenceCompareTo(prefix);
+            if (order == 0)
+            {
+                return middle;
+            }
+
+            (low, high) = order < 0 ? (middle + 1, high) : (low, middle);
+        }
+
+        return ~low;
+    }
+
+    /// <summary>The innermost quota of a key that sorts just before a position.</summary>
+    /// <remarks>Everything that sorts between a prefix and one of its keys also has that prefix. So the key's quotas are among those of its
+    /// predecessor.</remarks>
+    private Meter? Enclosing(int position, ReadOnlySpan<byte> key)
+    {
+        Meter? meter = position > 0 ? _meters[position - 1] : null;
+        while (meter is not null && !key.StartsWith(meter.Prefix.Span))
+        {
+            meter = meter.Outer;
+        }
+
+        return meter;
+    }
+
+    private void MarkChanged(Meter meter)
+    {
+        if (!meter.IsChanged)
+        {
+            meter.IsChanged = true;
+            _changed.Add(meter);
+        }
+    }
+
+    /// <summary>One quota with its current usage. Only the table may change it.</summary>
+    internal sealed class Meter(PrefixQuota quota)
+    {
+        internal ReadOnlyMemory<byte> Prefix { get; } = quota.Prefix;
+
+        /// <summary>The quota with the next shorter prefix, or null.</summary>
+        internal Meter? Outer { get; set; }
+
+        /// <summary>The position in the order of prefixes.</summary>
+        internal int Position { get; set; }
+
+        internal QuotaGrowth Used { get; set; } = new(quota.UsedBytes, quota.UsedKeys);
+
+        internal long Refusals { get; set; } = quota.Refusals;
+
+        /// <summary>True if the table's view is out of date for this quota.</summary>
+        internal bool IsChanged { get; set; }
+
+        /// <summary>A limit refuses only growth, so that a prefix above its quota can shrink.</summary>
+        internal bool Allows(QuotaGrowth growth)
+            => (growth.Bytes <= 0 || Used.Bytes + growth.Bytes <= quota.MaxBytes) && (growth.Keys <= 0 || Used.Keys + growth.Keys <= quota.MaxKeys);
+
+        internal PrefixQuota Read() => quota with { UsedBytes = Used.Bytes, UsedKeys = Used.Keys, Refusals = Refusals };
+    }
+}
+
+/// <summary>The quotas of prefixes as of one applied index. Each <see cref="PrefixQuota"/> is one record.</summary>
+public sealed class QuotasView : TableView
+{
+    internal QuotasView(ImmutableList<PrefixQuota> items, UInt128 hash) => (Items, Hash) = (items, hash);
+
+    /// <summary>The quotas, ordered by prefix.</summary>
+    public IReadOnlyList<PrefixQuota> All => Items;
+
+    internal ImmutableList<PrefixQuota> Items { get; }
+
+    internal override uint Id => 9;
+
+    /// <summary>The sum of the quotas' hashes, modulo 2^128.</summary>
+    internal override UInt128 Hash { get; }
+
+    internal override long Count => Items.Count;
+
+    /// <summary>The same quotas with a usage of 0. Unlike this view, the result changes only when an administrator changes a quota.</summary>
+    internal QuotasView WithoutUsage()
+    {
+        ImmutableList<PrefixQuota> limits = Items.ConvertAll(quota => quota with { UsedBytes = 0, UsedKeys = 0 });
+        return new QuotasView(limits, limits.Aggregate(UInt128.Zero, (sum, quota) => unchecked(sum + quota.Hash())));
+    }
+
+    internal override IEnumerable<ReadOnlyMemory<byte>> Records()
+    {
+        foreach (PrefixQuota quota in Items)
+        {
+            byte[] record = new byte[quota.EncodedBytes];
+            quota.Write(record);
+            yield return record;
+        }
+    }
+}

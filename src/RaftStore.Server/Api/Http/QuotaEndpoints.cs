@@ -1,0 +1,84 @@
+using System.Buffers.Text;
+using System.Text.Unicode;
+using RaftStore.Contracts;
+using RaftStore.Kv;
+using RaftStore.Server.Middleware;
+
+namespace RaftStore.Server.Api.Http;
+
+/// <summary><c>/v1/quotas</c>: lists, sets and deletes the quotas of prefixes.</summary>
+internal sealed class QuotaEndpoints(KvService store, BodyReader bodies, CommonHeaders common)
+{
+    /// <summary>The highest limit, as for the setting <c>quotaBytes</c>. JavaScript can represent it exactly.</summary>
+    private const long MaxLimit = 1L << 50;
+
+    /// <summary>Handles <c>GET</c>. An administrator sees every quota. A tenant sees the quotas of the prefixes that it may read or write whole.</summary>
+    public async ValueTask<Problem?> ListAsync(HttpContext context, ApiRequest request)
+    {
+        if (ReadQuery.Parse(request.Target, showsKeys: false, out ReadQuery query) is { } malformed)
+        {
+            return malformed;
+        }
+
+        ReadOutcome read = await store.ReadAsync(request.Call, new ReadConstraints(query.IsStale));
+        if (read.Problem is not null)
+        {
+            return read.Problem;
+        }
+
+        AccountPermissions permissions = read.View!.Table<AuthView>().PermissionsOf(request.Caller.Account);
+        bool seesAll = (permissions.Admin & (AdminPermissions.Settings | AdminPermissions.Metrics)) != AdminPermissions.None;
+        IEnumerable<PrefixQuota> visible = read.View.Table<QuotasView>().All
+            .Where(quota => seesAll || permissions.MayRead(KeyRange.Prefix(quota.Prefix)) || permissions.MayWrite(KeyRange.Prefix(quota.Prefix)));
+        return common.WriteJson(context.Response, new PrefixQuotaList(read.View.Revision, [.. visible.Select(Describe)]), read.View.Revision);
+    }
+
+    /// <summary>Handles <c>PUT</c>.</summary>
+    public async ValueTask<Problem?> SetAsync(HttpContext context, ApiRequest request)
+    {
+        if (ParsePrefix(request, out byte[] prefix) is { } malformed)
+        {
+            return malformed;
+        }
+
+        (SetQuotaRequest body, Problem? invalid) = await bodies.ReadJsonAsync<SetQuotaRequest>(context, request);
+        if (invalid is not null || body is (null, null) or (< 0 or > MaxLimit, _) or (_, < 0 or > MaxLimit))
+        {
+            return invalid ?? JsonBody.Invalid($"Give 'maxBytes', 'maxKeys' or both, from 0 to {MaxLimit}. To remove a quota, use DELETE.");
+        }
+
+        request.Audit?.NoteAbout($"maxBytes={body.MaxBytes} maxKeys={body.MaxKeys}");
+        return await ChangeAsync(context, request, new SetQuotaCommand(prefix, body.MaxBytes ?? KvLimits.None, body.MaxKeys ?? KvLimits.None));
+    }
+
+    /// <summary>Handles <c>DELETE</c>.</summary>
+    public async ValueTask<Problem?> DeleteAsync(HttpContext context, ApiRequest request) =>
+        ParsePrefix(request, out byte[] prefix) ?? await ChangeAsync(context, request, new SetQuotaCommand(prefix));
+
+    private static PrefixQuotaInfo Describe(PrefixQuota quota)
+    {
+        PrefixQuotaInfo info = new(quota.UsedBytes, quota.UsedKeys, LimitOf(quota.MaxBytes), LimitOf(quota.MaxKeys));
+        ReadOnlySpan<byte> prefix = quota.Prefix.Span;
+        return Utf8.IsValid(prefix) ? info with { Prefix = Encoding.UTF8.GetString(prefix) } : info with { Prefix64 = Base64Url.EncodeToString(prefix) };
+
+        static long? LimitOf(long limit) => limit == KvLimits.None ? null : limit;
+    }
+
+    private Problem? ParsePrefix(ApiRequest request, out byte[] prefix)
+    {
+        using KvRequest query = new(bodies.NewBuffer());
+        Problem? malformed = KvRequestParser.Parse(request.Target, query) ?? KvRequestParser.CheckAllowed(query, KvParameters.Prefix, "a quota");
+        prefix = query.Prefix ?? [];
+        return malformed ?? (query.Prefix is { Length: <= PrefixQuota.MaxPrefixBytes } ? null
+            : new Problem(ProblemType.InvalidParameter, $"Give 'prefix' or 'prefix64', with at most {PrefixQuota.MaxPrefixBytes} bytes."));
+    }
+
+    private async ValueTask<Problem?> ChangeAsync(HttpContext context, ApiRequest request, SetQuotaCommand command)
+    {
+        request.Audit?.Note(KeyRange.Prefix(command.Prefix), KeyAccess.Write);
+        ChangeOutcome outcome = await store.WriteAsync(request.Call, command);
+        return outcome.Problem ?? (outcome.Result.Quota is { } quota
+            ? common.WriteJson(context.Response, Describe(quota), outcome.Result.Revision)
+            : new Problem(ProblemType.QuotaNotFound, "Exactly this prefix has no quota. GET /v1/quotas lists the quotas."));
+    }
+}

@@ -1,0 +1,48 @@
+using static System.FormattableString;
+
+namespace RaftStore.Verification.Coordination;
+
+/// <summary>What a client saw under a quota's prefix at one revision.</summary>
+/// <param name="ReportedBytes">The usage that the cluster reported for the quota; null if it reported no quota.</param>
+/// <param name="ListedBytes">The size of the keys and values that a list at the same revision returned.</param>
+/// <param name="Writes">The <see cref="Call.Sequence"/> of the writes whose values the list returned.</param>
+public sealed record QuotaReading(long? ReportedBytes, long ListedBytes, IReadOnlyList<long> Writes);
+
+/// <summary>Checks that a prefix never exceeds its quota, that its usage is exact, and that a refused write is never visible.</summary>
+/// <remarks>The quota was set while the prefix was empty, and does not change. Each write is sent once, and has its own sequence number.</remarks>
+public static class QuotaModel
+{
+    /// <summary>The broken rules.</summary>
+    /// <param name="maxBytes">The quota.</param>
+    /// <param name="calls">The requests of all clients, in any order. A write that the quota refused is <see cref="CallOutcome.Gone"/>.</param>
+    public static IEnumerable<RuleViolation> Check(long maxBytes, IReadOnlyCollection<Call> calls)
+    {
+        const string Subject = "the quota";
+        Dictionary<long, Call> refused = calls.Where(call => call is { Kind: CallKind.Write, Outcome: CallOutcome.Gone or CallOutcome.NotApplied })
+            .ToDictionary(call => call.Sequence);
+        foreach (Call read in calls)
+        {
+            if (read.Quota is not { } seen)
+            {
+                continue;
+            }
+
+            if (seen.ListedBytes > maxBytes)
+            {
+                yield return new RuleViolation(Subject, "was exceeded", Invariant($"{read} listed {seen.ListedBytes} bytes, but the limit is {maxBytes}"));
+            }
+
+            if (seen.ReportedBytes != seen.ListedBytes)
+            {
+                string reported = seen.ReportedBytes is { } bytes ? Invariant($"a usage of {bytes}") : "no quota";
+                yield return new RuleViolation(Subject, "had a wrong usage",
+                    Invariant($"{read} listed {seen.ListedBytes} bytes at revision {read.Revision}, but the cluster reported {reported}"));
+            }
+
+            foreach (long write in seen.Writes.Distinct().Where(refused.ContainsKey))
+            {
+                yield return new RuleViolation(Subject, "let a refused write through", Invariant($"{read} saw the value of {refused[write]}"));
+            }
+        }
+    }
+}

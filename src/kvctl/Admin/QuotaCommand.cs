@@ -1,0 +1,117 @@
+using System.Buffers.Text;
+using RaftStore.Contracts;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Admin;
+
+/// <summary><c>quota</c>: sets, lists and deletes the quotas of prefixes.</summary>
+internal static class QuotaCommand
+{
+    public static Command Create() =>
+        new("quota", "Limits how much a prefix may store. docs/quotas.md says what counts.") { CreateSet(), CreateList(), CreateDelete() };
+
+    /// <summary>The usage in percent of the limit that is closest to being reached, rounded down. A limit of 0 is always reached.</summary>
+    public static long PercentOf(PrefixQuotaInfo quota)
+    {
+        return Math.Max(Percent(quota.UsedBytes, quota.MaxBytes), Percent(quota.UsedKeys, quota.MaxKeys));
+
+        static long Percent(long used, long? limit) => limit switch { null => 0, <= 0 => 100, _ => (long)Math.Min(100.0 * used / limit.Value, int.MaxValue) };
+    }
+
+    /// <summary>The prefix as it is given to <c>quota set</c>.</summary>
+    public static string NameOf(PrefixQuotaInfo quota) => quota.Prefix is null ? $"--base64 {quota.Prefix64}" : quota.Prefix.Length == 0 ? "''" : quota.Prefix;
+
+    private static Command CreateSet()
+    {
+        PrefixArgument prefix = new();
+        Argument<string?> size = new("SIZE")
+        {
+            Description = "The limit on the prefix's current keys and values, such as 10MiB or 1048576.",
+            Arity = ArgumentArity.ZeroOrOne,
+        };
+        Option<long?> keys = new("--keys") { Description = "The limit on the number of keys.", HelpName = "N" };
+        Command set = new("set", "Sets the quota of a prefix, and replaces both of its limits. It deletes no key.")
+        {
+            prefix.Text, size, keys, prefix.IsBase64,
+        };
+        set.SetAction(isWrite: true, async (session, cancellationToken) =>
+        {
+            (long? maxBytes, long? maxKeys) = (ParseSize(session.Parsed.GetValue(size)), session.Parsed.GetValue(keys));
+            if (maxKeys < 0 || (maxBytes ?? maxKeys) is null)
+            {
+                throw new UsageException(maxKeys < 0 ? "--keys must not be negative" : "give a SIZE such as 10MiB, --keys, or both");
+            }
+
+            PrefixQuotaInfo quota = await session.Client.Maintenance.SetQuotaAsync(prefix.Read(session), maxBytes, maxKeys, cancellationToken);
+            Print(session, Json.Line(quota, ApiJson.Default.PrefixQuotaInfo), [quota]);
+            if (quota.UsedBytes > quota.MaxBytes || quota.UsedKeys > quota.MaxKeys)
+            {
+                session.Note("the prefix is above its quota: it can shrink, but not grow");
+            }
+
+            return ExitCode.Ok;
+        });
+        return set;
+    }
+
+    private static Command CreateList()
+    {
+        Command list = new("list", "Lists the quotas with their usage. A tenant sees those of its own prefixes.");
+        list.SetAction(isWrite: false, async (session, cancellationToken) =>
+        {
+            PrefixQuotaList all = await session.Client.Maintenance.QuotasAsync(session.Consistency, cancellationToken);
+            Print(session, Json.Line(all, ApiJson.Default.PrefixQuotaList), all.Quotas);
+            return ExitCode.Ok;
+        });
+        return list;
+    }
+
+    private static Command CreateDelete()
+    {
+        PrefixArgument prefix = new();
+        Command delete = new("delete", "Deletes the quota of a prefix. Its keys stay.") { prefix.Text, prefix.IsBase64 };
+        delete.SetAction(isWrite: true, async (session, cancellationToken) =>
+        {
+            PrefixQuotaInfo quota = await session.Client.Maintenance.DeleteQuotaAsync(prefix.Read(session), cancellationToken);
+            session.Print(session.IsJson ? Json.Line(quota, ApiJson.Default.PrefixQuotaInfo) : $"deleted the quota of {Escaper.Line(NameOf(quota))}\n");
+            return ExitCode.Ok;
+        });
+        return delete;
+    }
+
+    private static long? ParseSize(string? text) => text is null ? null
+        : long.TryParse(SettingsCommand.ToBytes(text), NumberStyles.None, CultureInfo.InvariantCulture, out long bytes) ? bytes
+        : throw new UsageException($"'{text}' is not a size; write a whole number of KiB, MiB, GiB, TiB or plain bytes, such as 10MiB");
+
+    private static void Print(Session session, string json, IEnumerable<PrefixQuotaInfo> quotas)
+    {
+        if (session.IsJson)
+        {
+            session.Print(json);
+            return;
+        }
+
+        Tables.Print(session.Io, ["prefix", "size", "size limit", "keys", "key limit", "full"], quotas.Select(quota => new[]
+        {
+            NameOf(quota), Size(quota.UsedBytes), Size(quota.MaxBytes), $"{quota.UsedKeys}", $"{quota.MaxKeys?.ToString(CultureInfo.InvariantCulture) ?? "-"}",
+            $"{PercentOf(quota)} %",
+        }));
+
+        static string Size(long? bytes) => bytes is { } known ? TopCommand.Size(known).Trim() : "-";
+    }
+
+    private sealed class PrefixArgument
+    {
+        public Argument<string> Text { get; } = new("PREFIX") { Description = "The start of the keys, such as tenants/a/. The empty prefix covers all keys." };
+
+        public Option<bool> IsBase64 { get; } = new("--base64") { Description = "PREFIX is in base64url, for a prefix that is not text." };
+
+        public byte[] Read(Session session)
+        {
+            string text = session.Parsed.GetValue(Text)!;
+            return !session.Parsed.GetValue(IsBase64) ? Session.KeyBytes("prefix", text)
+                : Base64Url.IsValid(text) ? Base64Url.DecodeFromChars(text) : throw new UsageException($"'{text}' is not base64url");
+        }
+    }
+}

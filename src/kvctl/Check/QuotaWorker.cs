@@ -1,0 +1,71 @@
+using RaftStore.Contracts;
+using RaftStore.Verification.Coordination;
+using static System.FormattableString;
+
+namespace RaftStore.Kvctl.Check;
+
+/// <summary>Puts, moves and deletes keys under a prefix whose quota is too small for them. After each write, it reads the quota's usage, and lists the prefix
+/// at the same revision.</summary>
+/// <param name="number">Makes the sequence numbers of this client's writes differ from those of the others.</param>
+internal sealed class QuotaWorker(CheckContext load, int seed, string prefix, int number) : CoordinationWorker(load, seed)
+{
+    private const int Keys = 8;
+    private const int MaxValueBytes = 400;
+
+    private long _sequence = (long)number << 32;
+
+    public List<Call> Calls { get; } = [];
+
+    /// <summary>A quota that about half of the keys fill.</summary>
+    public static long MaxBytesOf(string prefix) => Keys / 2 * (Encoding.UTF8.GetByteCount(prefix) + (MaxValueBytes / 2));
+
+    protected override async Task UseOneAsync(CancellationToken stop)
+    {
+        Calls.Add(await SendAsync(NextWrite() with { GoneErrors = ["prefix-quota-reached"] }, stop) with { Sequence = _sequence });
+        long? reportedBytes = null;
+        Call usage = await SendAsync(new(CallKind.Read, HttpMethod.Get, $"/v1/quotas")
+        {
+            Read = (done, json) =>
+            {
+                PrefixQuotaList list = json.Deserialize(ApiJson.Default.PrefixQuotaList)!;
+                reportedBytes = list.Quotas.FirstOrDefault(quota => quota.Prefix == prefix)?.UsedBytes;
+                return done with { Revision = list.Revision };
+            },
+        }, stop);
+        if (usage.IsDone)
+        {
+            Calls.Add(await SendAsync(new(CallKind.Read, HttpMethod.Get, $"/v1/kv?prefix={Uri.EscapeDataString(prefix)}&revision={usage.Revision}")
+            {
+                Read = (done, json) => done with { Revision = usage.Revision, Quota = ReadingOf(reportedBytes, json.GetProperty("items")) },
+            }, stop));
+        }
+    }
+
+    private static QuotaReading ReadingOf(long? reportedBytes, JsonElement items)
+    {
+        (byte[] Key, byte[] Value)[] listed =
+            [.. items.EnumerateArray().Select(item => (item.GetProperty("key").GetBytesFromBase64(), item.GetProperty("value").GetBytesFromBase64()))];
+        return new QuotaReading(reportedBytes, listed.Sum(item => item.Key.Length + item.Value.Length),
+            [.. listed.Select(item => long.Parse(item.Value, CultureInfo.InvariantCulture))]);
+    }
+
+    private Request NextWrite()
+    {
+        string value = Invariant($"{++_sequence}").PadLeft(Random.Next(MaxValueBytes), '0');
+        int key = Random.Next(Keys);
+        string other = Invariant($"{prefix}{(key + Random.Next(1, Keys)) % Keys}");
+        string path = Uri.EscapeDataString(Invariant($"{prefix}{key}"));
+        string put = Invariant($$$"""{"put":{"key":"{{{prefix}}}{{{key}}}","value":"{{{value}}}"}}""");
+        return Random.Next(6) switch
+        {
+            0 => new(CallKind.Write, HttpMethod.Delete, $"/v1/kv/{path}"),
+            1 => new(CallKind.Write, HttpMethod.Put, $"/v1/kv/{path}?ttl=1s", value),
+            2 => Transaction($$$"""{{{put}}},{"delete":{"key":"{{{other}}}"}}"""),
+            3 => Transaction($$$"""{{{put}}},{"put":{"key":"{{{other}}}","value":"{{{value}}}"}}"""),
+            _ => new(CallKind.Write, HttpMethod.Put, $"/v1/kv/{path}", value),
+        };
+
+        static Request Transaction(string operations) =>
+            new(CallKind.Write, HttpMethod.Post, $"/v1/txn", $$"""{"encoding":"utf8","success":[{{operations}}]}""");
+    }
+}
