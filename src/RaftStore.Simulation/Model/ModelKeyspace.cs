@@ -61,6 +61,9 @@ internal sealed class ModelKeyspace
 
     private void Record(KvItem item, KvItem? was)
     {
+        // As in etcd, the previous item is the one before the revision, even if the revision changes the key several times.
+        int earlier = _revisions[^1].Changes.FindIndex(change => change.Item.Key.Span.SequenceEqual(item.Key.Span));
+        was = item.Version == 1 ? null : earlier >= 0 ? _revisions[^1].Changes[earlier].Previous : was;
         _revisions[^1].Changes.Add(new WatchedChange(item, was));
         if (Rules < RulesVersion.V3)
         {

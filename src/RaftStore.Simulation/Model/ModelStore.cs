@@ -126,6 +126,11 @@ internal sealed class ModelStore(CoverageCounters coverage)
     private ModelResult Transact(ReadOnlySpan<byte> command)
     {
         _ = TransactionPlan.Read(command.ToArray(), out TransactionPlan plan);
+        if (Keys.Rules < RulesVersion.V4 && plan.CheckPlain() is not null)
+        {
+            return Result(KvStatus.RangeTooLarge);
+        }
+
         bool holds = plan.Compares.All(Holds);
         List<ReadOnlyMemory<byte>> operations = [.. Choose(plan)];
         foreach (ReadOnlyMemory<byte> operation in operations)
