@@ -74,7 +74,7 @@ internal sealed class Bootstrapper : IDisposable
         };
         bool isGiven = identity is not null || (settings.Join.IsEmpty && discovery is null);
         _state = new BootstrapState(self, discovery, identity, isGiven ? initialMembers : null);
-        Acceptor = new PeerAcceptor(_self, RespondToProbe, network.Limits, network.Sockets, network.Log);
+        Acceptor = new PeerAcceptor(_self, RespondToProbe, network.Limits, network.Sockets, network.Log) { Incarnation = incarnation };
         if (_state.InitialMembers is { } list)
         {
             Form(list, identity);

@@ -28,6 +28,9 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
     private MemberCertificateCheck? _members;
     private IBootstrapHandler? _bootstrap;
 
+    /// <inheritdoc cref="HandshakeResponse.Incarnation"/>
+    public ulong Incarnation { get; init; }
+
     /// <summary>Passes bootstrap connections to this handler from now on. Until then, initial members get a retryable refusal.</summary>
     public void Open(IBootstrapHandler bootstrap) => Volatile.Write(ref _bootstrap, bootstrap);
 
@@ -130,6 +133,7 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
             return ProbeResponse.Create(describe(request.SenderName, request.PeerAddress), response.Version) with { Members = list };
         }
 
-        return known is not null || _members!.Admits(socket, request) ? response : HandshakeRules.RefuseUnlisted(request, self);
+        return known is not null || _members!.Admits(socket, request)
+            ? response with { Incarnation = Incarnation } : HandshakeRules.RefuseUnlisted(request, self);
     }
 }

@@ -27,6 +27,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
     private readonly ILogger _log;
     private readonly Func<Member, IReadOnlyList<string>> _addressesOf;
     private readonly Timer _lingerTimer;
+    private readonly Dictionary<NodeId, ulong> _incarnations = []; // under _gate
     private readonly FrameMemoryLimit _nonMemberMemory = new(PeerLimits.MaxNonMemberFrameBytes);
     private readonly ManualResetEvent _stopped = new(initialState: false);
     private ImmutableSortedDictionary<NodeId, PeerLink> _links = ImmutableSortedDictionary<NodeId, PeerLink>.Empty;
@@ -368,6 +369,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
                     Volatile.Write(ref _clientAddresses, _clientAddresses.Remove(link.Peer.Id));
                     Volatile.Write(ref _heardAddresses, _heardAddresses.Remove(link.Peer.Id));
                     Volatile.Write(ref _versions, _versions.Remove(link.Peer.Id));
+                    _incarnations.Remove(link.Peer.Id);
                 }
             }
         }
@@ -442,6 +444,14 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         lock (_gate)
         {
             Volatile.Write(ref _versions, _versions.SetItem(peer, response.ProgramVersion));
+
+            // Another process responds, so the previous one has ended. This finds a leader that restarted too quickly to refuse a probe.
+            ulong previous = _incarnations.GetValueOrDefault(peer);
+            _incarnations[peer] = response.Incarnation;
+            if (previous != 0 && response.Incarnation != 0 && previous != response.Incarnation)
+            {
+                _setting!.Events.Down(peer);
+            }
         }
     }
 
@@ -471,6 +481,6 @@ internal sealed record PeerCallbacks(
     /// <summary>All connections from a member have ended. Must not block.</summary>
     public Action<NodeId> Disconnected { get; init; } = _ => { };
 
-    /// <summary>A disconnected member did not respond to a probe either, so its process has probably ended. Must not block.</summary>
+    /// <summary>A member's process has probably ended: it was disconnected and failed a probe, or a new process has replaced it. Must not block.</summary>
     public Action<NodeId> Down { get; init; } = _ => { };
 }

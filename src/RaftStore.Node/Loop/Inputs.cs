@@ -14,7 +14,7 @@ internal sealed record PeerConnectionChange(NodeId Peer, PeerChannel Channel, bo
 /// <summary>All connections from a peer have ended.</summary>
 internal sealed record PeerDisconnectedInput(NodeId Peer);
 
-/// <summary>A peer whose connections have ended accepts no new connection.</summary>
+/// <summary>There is evidence that a peer's process has ended.</summary>
 internal sealed record PeerDownInput(NodeId Peer);
 
 /// <summary>Reports whether the process is low on memory.</summary>

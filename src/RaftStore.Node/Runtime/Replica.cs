@@ -213,7 +213,7 @@ public sealed class Replica
     /// <summary>Reports that all connections from a peer have ended. Call this after their last frame was received.</summary>
     public void PeerDisconnected(NodeId peer) => _inputs.AddEvent(new PeerDisconnectedInput(peer));
 
-    /// <summary>Reports that a disconnected peer accepts no new connection. If it is the leader, a failover begins at once.</summary>
+    /// <summary>Reports evidence that a peer's process has ended. If the peer is the leader, a failover begins at once.</summary>
     public void PeerDown(NodeId peer) => _inputs.AddEvent(new PeerDownInput(peer));
 
     /// <summary>Reports that the log writer has finished a request.</summary>

@@ -208,7 +208,7 @@ public sealed partial class RaftNode
     /// <summary>Call this when all connections from a peer have ended, after their last message.</summary>
     public void PeerDisconnected(NodeId peer) => Become(_role.PeerDisconnected(peer));
 
-    /// <summary>Call this after <see cref="PeerDisconnected"/> if the peer also accepts no new connection. If the peer is the leader, this node starts a
+    /// <summary>Call this if a disconnected peer accepts no new connection, or has restarted. If the peer is the leader, this node starts a
     /// pre-vote without waiting for its election timeout. A false report is safe, and voters that still hear from the leader refuse the pre-vote.</summary>
     /// <returns>True if this node has given up its leader.</returns>
     public bool PeerDown(NodeId peer)

@@ -71,7 +71,7 @@ internal abstract class Role(CoreState state)
         return LeaderId.IsNone && !suspect.IsNone && !State.Evidence.IsConclusive(suspect) ? Follower.Resume(State, suspect) : this;
     }
 
-    /// <summary>Called when a peer's connections have ended, and the peer accepts no new connection.</summary>
+    /// <summary>Called when there is evidence that a peer's process has ended.</summary>
     public virtual Role PeerDown(NodeId peer) => this;
 
     /// <summary>True if this node refuses a pre-vote because it is itself the better candidate.</summary>

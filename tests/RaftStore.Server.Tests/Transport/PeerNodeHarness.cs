@@ -37,7 +37,10 @@ internal sealed class PeerNodeHarness : IDisposable
             limits, sockets, NullLogger.Instance);
         _reception = new PeerAcceptor(self,
             (_, _) => new PeerInfo { Name = me.Name, Stage = NodeStage.Formed, Incarnation = 7, Cluster = Cluster, Id = id, PeerAddress = me.PeerAddress },
-            limits, sockets, NullLogger.Instance);
+            limits, sockets, NullLogger.Instance)
+        {
+            Incarnation = (ulong)Random.Shared.NextInt64(1, long.MaxValue),
+        };
         _reception.Open(formation);
         _listener = listen(_reception, sockets);
         Port = _listener.Port;
@@ -120,7 +123,11 @@ internal sealed class PeerNodeHarness : IDisposable
             },
             (peer, channel) => Events.Enqueue(("connected", peer, channel)),
             (peer, channel) => Events.Enqueue(("lost", peer, channel)),
-            Removals.Enqueue),
+            Removals.Enqueue)
+        {
+            Disconnected = peer => Events.Enqueue(("disconnected", peer, default)),
+            Down = peer => Events.Enqueue(("down", peer, default)),
+        },
             Applied);
         _reception.Open(Transport);
     }
@@ -128,6 +135,9 @@ internal sealed class PeerNodeHarness : IDisposable
     public int CountEvents(string what) => Events.Count(happened => happened.What == what);
 
     public int CountEvents(string what, PeerChannel channel) => Events.Count(happened => happened.What == what && happened.Channel == channel);
+
+    /// <summary>Closes the connections, but keeps the port open.</summary>
+    public void Disconnect() => Transport.Close();
 
     public void Dispose()
     {
