@@ -7,6 +7,8 @@
 #   up [3|5] [--tls]   starts the nodes and waits until they are ready; up 5 grows
 #                      a cluster of three to five. --tls creates certificates for
 #                      a new cluster, which then uses only TLS
+#   up --zones a,b,c   gives the nodes of a new cluster these zones in turn. With
+#                      a=10,b,c, zone a has the leader priority 10
 #   down               stops every node; the data stays
 #   status             shows the processes and the members
 #   kill I             kills node I (SIGKILL), like a crash
@@ -40,7 +42,8 @@ case $verb in
   add) [[ $* == "add --read-replica" ]] || refuse_extra "$verb" 0 "${@:2}" ;;
   down | status | heal | wipe) refuse_extra "$verb" 0 "${@:2}" ;;
   kill | stop | start | pause | resume | isolate | remove | replace) refuse_extra "$verb" 1 "${@:2}" ;;
-  up | logs) refuse_extra "$verb" 2 "${@:2}" ;;
+  logs) refuse_extra "$verb" 2 "${@:2}" ;;
+  up) refuse_extra "$verb" 4 "${@:2}" ;;
   partition) ;;
   help) usage && exit 0 ;;
   "") usage >&2 && exit "$USAGE" ;;

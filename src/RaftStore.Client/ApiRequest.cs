@@ -24,6 +24,9 @@ internal sealed record ApiRequest
     /// <summary>Whether the request needs a node that has a leader. It goes to the leader first.</summary>
     public bool PrefersLeader { get; init; }
 
+    /// <summary>Whether the request reads keys. It then goes to the client's own zone first, even if it <see cref="PrefersLeader"/>.</summary>
+    public bool IsKeyRead { get; init; }
+
     /// <summary>Whether the write is numbered in the client's session, unless it has an <see cref="IdempotencyKey"/>.</summary>
     public bool UsesSession { get; init; }
 
@@ -84,6 +87,16 @@ internal sealed record ApiRequest
     /// <summary>A read. Unless it is stale, it goes to the leader first.</summary>
     public static ApiRequest Get(string target, string operation = Admin, ReadConsistency consistency = ReadConsistency.Linearizable) =>
         new() { Operation = operation, Method = HttpMethod.Get, Target = target, PrefersLeader = consistency == ReadConsistency.Linearizable };
+
+    /// <summary>A read of keys; see <see cref="IsKeyRead"/>.</summary>
+    public static ApiRequest Read(string target, string operation, ReadConsistency consistency = ReadConsistency.Linearizable) => new()
+    {
+        Operation = operation,
+        Method = HttpMethod.Get,
+        Target = target,
+        PrefersLeader = consistency == ReadConsistency.Linearizable,
+        IsKeyRead = true,
+    };
 
     /// <summary>A write that goes to the leader first.</summary>
     public static ApiRequest Write(HttpMethod method, string target, string operation = Admin) =>

@@ -163,7 +163,8 @@ internal sealed class AttemptMonitor
         // After an election, a follower may still be waiting for the former leader's response to a forwarded request.
         bool needsLeader = request.PrefersLeader && !(attempt.IsStreaming && request.Stream == StreamKind.List);
         bool predatesLeader = !IsOpenEnded(attempt) && attempt.Term > 0 && attempt.Term < _endpoints.LeaderTerm;
-        return !node.IsReachable || (needsLeader && (!node.IsHealthy || predatesLeader));
+        bool returnsToZone = attempt.IsStreaming && request.Stream == StreamKind.Watch && _endpoints.Nearby.HasBetter(node, attempt.StartedAt);
+        return !node.IsReachable || returnsToZone || (needsLeader && (!node.IsHealthy || predatesLeader));
     }
 
     private void SetPeriod(TimeSpan period)

@@ -34,4 +34,7 @@ internal static partial class ClientLog
 
     [LoggerMessage(10, LogLevel.Debug, "A background request ('{Operation}') failed, and will be repeated.")]
     public static partial void BackgroundFailed(ILogger log, string operation, Exception exception);
+
+    [LoggerMessage(11, LogLevel.Warning, "No member of RaftStore is in zone {Zone}, so reads go to other zones. Compare the option Zone with kvctl status.")]
+    public static partial void UnknownZone(ILogger log, string zone);
 }

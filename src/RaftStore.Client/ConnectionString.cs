@@ -10,7 +10,7 @@ internal static partial class ConnectionString
     private static readonly string[] Names =
     [
         "Endpoints", "User", "Password", "Token", "Tls", "CaFile", "CertificateFile", "KeyFile", "ClusterId", "DiscoverMembers", "ExactlyOnce", "UseHttp2",
-        "Timeout", "AttemptTimeout", "ConnectTimeout",
+        "Timeout", "AttemptTimeout", "ConnectTimeout", "Zone",
     ];
 
     public static void Apply(string text, RaftStoreClientOptions options)
@@ -23,6 +23,7 @@ internal static partial class ConnectionString
         options.CertificateFile = parts.GetValueOrDefault("CertificateFile") ?? options.CertificateFile;
         options.KeyFile = parts.GetValueOrDefault("KeyFile") ?? options.KeyFile;
         options.ClusterId = parts.GetValueOrDefault("ClusterId") ?? options.ClusterId;
+        options.Zone = parts.GetValueOrDefault("Zone") ?? options.Zone;
         options.DiscoverMembers = Flag("DiscoverMembers") ?? options.DiscoverMembers;
         options.ExactlyOnce = Flag("ExactlyOnce") ?? options.ExactlyOnce;
         options.UseHttp2 = Flag("UseHttp2") ?? options.UseHttp2;

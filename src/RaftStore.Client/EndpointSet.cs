@@ -24,6 +24,8 @@ internal sealed class EndpointSet(ClientContext context)
     /// <summary>The user's endpoints, then the advertised ones. The array is replaced, never changed.</summary>
     public NodeEndpoint[] All { get; private set; } = [.. context.Options.Endpoints.Distinct().Select(address => new NodeEndpoint(address, isSeed: true))];
 
+    public NearbyNodes Nearby { get; } = new(context);
+
     public RaftStoreConnectionState State { get; private set; }
 
     /// <summary>The term of the latest known leader; 0 before the first.</summary>
@@ -34,9 +36,15 @@ internal sealed class EndpointSet(ClientContext context)
 
     public bool HasHealthyNode { get; private set; } = true;
 
-    /// <summary>The node to try first: the leader if known, otherwise the last node that served a request. Stale reads take turns.</summary>
+    /// <summary>The node to try first: a nearby one for a read of keys, else the leader if known, else the last node that served a request. Stale reads take
+    /// turns.</summary>
     public NodeEndpoint First(ApiRequest request)
     {
+        if (Nearby.Take(request, request.Avoids) is { } nearby)
+        {
+            return nearby;
+        }
+
         NodeEndpoint[] all = All;
         NodeEndpoint? preferred = _leader ?? _lastGood;
         TimeSpan now = context.Now;
@@ -65,8 +73,8 @@ internal sealed class EndpointSet(ClientContext context)
     public bool IsUsable(NodeEndpoint node, ApiRequest request) =>
         HasHealthyNode ? node.IsHealthy || (node.IsReachable && !request.PrefersLeader) : node.IsVerified;
 
-    /// <summary>The leader's position in <paramref name="nodes"/>, or -1.</summary>
-    public int IndexOfLeader(NodeEndpoint[] nodes) => Array.IndexOf(nodes, _leader);
+    /// <summary>The position in <paramref name="nodes"/> of the best node for a retry: another nearby node, or else the leader. -1 if there is none.</summary>
+    public int IndexOfBest(NodeEndpoint[] nodes, Call call) => Array.IndexOf(nodes, Nearby.Take(call.Request, call.Node) ?? _leader);
 
     /// <summary>Closes a node's breaker, and remembers which leader it reported.</summary>
     public void Observe(NodeEndpoint node, ApiResponse response) =>
@@ -142,6 +150,17 @@ internal sealed class EndpointSet(ClientContext context)
         }
     }
 
+    /// <inheritdoc cref="NearbyNodes.SetMembers"/>
+    public bool SetMembers(IEnumerable<ClusterMember> members)
+    {
+        lock (_gate)
+        {
+            bool isChange = Nearby.SetMembers(members);
+            Nearby.Reassess(All);
+            return isChange;
+        }
+    }
+
     /// <summary>Derives everything from the reports of the reachable nodes. The leader of the highest term wins.</summary>
     private void Reassess()
     {
@@ -155,6 +174,7 @@ internal sealed class EndpointSet(ClientContext context)
 
         // A load balancer has the name of whichever node responded last, so prefer the advertised address, which comes later.
         _leader = leader is null ? null : reachable.LastOrDefault(node => node.IsHealthy && node.Report.Name == leader);
+        Nearby.Reassess(All);
         LeaderTerm = leader is null ? LeaderTerm : term;
         HasHealthyNode = reachable.Length > 0;
         NodeEndpoint[] heard = [.. reachable.Where(node => node.HasResponded)];

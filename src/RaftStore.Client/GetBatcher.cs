@@ -115,7 +115,7 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
             TransactionRequest gets = new(Success: [.. batch.Select(waiter => new TransactionOperation(Get: new GetOperation { Key = waiter.Key.Memory }))]);
             ApiRequest request = new ApiRequest { Operation = "get-batch", Method = HttpMethod.Post, Target = "/v1/txn", PrefersLeader = true }
                 .WithJson(gets, ApiJson.Default.TransactionRequest);
-            request = request with { IsBackground = true, MaxResponseBytes = MaxResponseBytes };
+            request = request with { IsBackground = true, IsKeyRead = true, MaxResponseBytes = MaxResponseBytes };
 
             // Half of the time remains for sending the gets one by one.
             TimeSpan timeout = Left(batch[0].StartedAt) / 2;

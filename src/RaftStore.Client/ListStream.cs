@@ -93,7 +93,7 @@ internal static class ListStream
             target.Add("limit", left.ToString(CultureInfo.InvariantCulture));
         }
 
-        return ApiRequest.Get(target.ToString(), "list", options.Consistency) with { Accept = "application/x-ndjson", Stream = StreamKind.List };
+        return ApiRequest.Read(target.ToString(), "list", options.Consistency) with { Accept = "application/x-ndjson", Stream = StreamKind.List };
     }
 
     /// <returns>The line. The text is null at the end of the body, or if the connection is broken.</returns>

@@ -1,6 +1,6 @@
 namespace RaftStore.Client;
 
-/// <summary>Adds the addresses that the members advertise to the endpoints, and keeps them current.</summary>
+/// <summary>Adds the addresses that the members advertise to the endpoints, learns the members' zones, and keeps both current.</summary>
 /// <remarks>Thread-safe.</remarks>
 internal sealed class MemberDiscovery : IDisposable
 {
@@ -9,12 +9,16 @@ internal sealed class MemberDiscovery : IDisposable
     /// <summary>The delay after a failure or an election, and the first delay while a member's address is unknown.</summary>
     private static readonly TimeSpan SoonDelay = TimeSpan.FromMilliseconds(500);
 
+    /// <summary>The client warns once if its zone still has no member when the delay has doubled to this value.</summary>
+    private static readonly TimeSpan ZoneWarningDelay = 8 * SoonDelay;
+
     private readonly object _gate = new();
     private readonly ClientContext _context;
     private readonly RequestRunner _runner;
     private readonly ITimer _timer;
     private readonly TaskCompletionSource _first = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private TimeSpan _delay = SoonDelay;
+    private bool _hasWarned;
 
     /// <summary>When the next refresh begins; null before <see cref="StartAsync"/>. It is in the past while a refresh runs.</summary>
     private TimeSpan? _dueAt;
@@ -73,8 +77,18 @@ internal sealed class MemberDiscovery : IDisposable
             bool isComplete = cluster.Leader is not null && cluster.Members.All(member => !string.IsNullOrEmpty(member.Client));
 
             // A node without a leader may know only some addresses, so nothing is forgotten then.
-            _runner.Advertise(isComplete ? addresses : [.. addresses.Union(_runner.Endpoints.All.Select(node => node.Address))]);
-            next = isComplete ? Interval : next;
+            _runner.Advertise(isComplete ? addresses : [.. addresses.Union(_runner.Endpoints.All.Select(node => node.Address))], cluster.Members);
+
+            // The members of a new cluster publish their zones just after the first election.
+            string? zone = _context.Options.Zone;
+            bool lacksZone = zone is not null && cluster.Members.All(member => member.Zone != zone);
+            if (lacksZone && _delay >= ZoneWarningDelay && !_hasWarned)
+            {
+                _hasWarned = true;
+                ClientLog.UnknownZone(_context.Log, zone!);
+            }
+
+            next = isComplete && (!lacksZone || _hasWarned) ? Interval : next;
         }
         catch (Exception e)
         {

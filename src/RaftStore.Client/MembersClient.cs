@@ -2,7 +2,8 @@ namespace RaftStore.Client;
 
 /// <summary>Changes the members and the leader of the cluster. Thread-safe.</summary>
 /// <remarks>Specify a member by its id or its name. Every call except a repair returns when the change is done. A refused call throws
-/// <see cref="RaftStoreException"/> with status 404 or 409 and the reason, and changes nothing.</remarks>
+/// <see cref="RaftStoreException"/> with status 404 or 409 and the reason, and changes nothing. The response has the member's id, and a warning if the
+/// cluster no longer survives the loss of some zone.</remarks>
 public sealed class MembersClient
 {
     private const string MembersTarget = "/v1/cluster/members";
@@ -17,14 +18,14 @@ public sealed class MembersClient
     /// <param name="client">The URL that clients use, if known.</param>
     /// <param name="promote">If false, the member remains a learner until <see cref="PromoteAsync"/> is called.</param>
     /// <param name="force">Adds the member even if no node, or the wrong node, responds at <paramref name="peer"/>.</param>
+    /// <param name="zone">Its zone, until the node reports its own <c>--zone</c>.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
-    /// <returns>The new member's id.</returns>
-    public Task<string> AddAsync(string name, string peer, string? client = null, bool promote = true, bool force = false,
-        CancellationToken cancellationToken = default)
-        => AddAsync(MembersTarget + Forced(force), new AddMemberRequest(name, peer, client, promote), cancellationToken);
+    public Task<MemberChangeResponse> AddAsync(string name, string peer, string? client = null, bool promote = true, bool force = false,
+        string? zone = null, CancellationToken cancellationToken = default)
+        => AddAsync(MembersTarget + Forced(force), new AddMemberRequest(name, peer, client, promote, Zone: zone), cancellationToken);
 
     /// <summary>Promotes a learner to a voter, once it has caught up.</summary>
-    public Task<string> PromoteAsync(string member, CancellationToken cancellationToken = default)
+    public Task<MemberChangeResponse> PromoteAsync(string member, CancellationToken cancellationToken = default)
         => ChangeAsync(ApiRequest.Write(HttpMethod.Post, $"{Target(member)}/promote"), cancellationToken);
 
     /// <summary>Changes a member's addresses. An address that is null remains unchanged.</summary>
@@ -33,7 +34,8 @@ public sealed class MembersClient
     /// <param name="client">The URL that clients use.</param>
     /// <param name="force">Changes the addresses even if another node responds at <paramref name="peer"/>.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
-    public Task<string> UpdateAsync(string member, string? peer, string? client, bool force = false, CancellationToken cancellationToken = default)
+    public Task<MemberChangeResponse> UpdateAsync(string member, string? peer, string? client, bool force = false,
+        CancellationToken cancellationToken = default)
         => ChangeAsync(
             ApiRequest.Write(HttpMethod.Patch, Target(member) + Forced(force)).WithJson(new(peer, client), ApiJson.Default.UpdateMemberRequest),
             cancellationToken);
@@ -42,7 +44,7 @@ public sealed class MembersClient
     /// <param name="member">Its id or name.</param>
     /// <param name="force">Removes the member even if the remaining members may be left without a quorum.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
-    public Task<string> RemoveAsync(string member, bool force = false, CancellationToken cancellationToken = default)
+    public Task<MemberChangeResponse> RemoveAsync(string member, bool force = false, CancellationToken cancellationToken = default)
         => ChangeAsync(ApiRequest.Write(HttpMethod.Delete, Target(member) + Forced(force)), cancellationToken);
 
     /// <summary>Replaces a member. Once the new member has caught up, one membership change promotes it and removes the old member. The new member's process
@@ -51,10 +53,11 @@ public sealed class MembersClient
     /// <param name="name">The new member's name.</param>
     /// <param name="peer">The host:port at which other members reach the new member.</param>
     /// <param name="force">Replaces the member even if an unrelated node responds at <paramref name="peer"/>.</param>
+    /// <param name="zone">The new member's zone, until the node reports its own <c>--zone</c>; null for the old member's.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
-    /// <returns>The new member's id.</returns>
-    public Task<string> ReplaceAsync(string member, string name, string peer, bool force = false, CancellationToken cancellationToken = default)
-        => AddAsync($"{Target(member)}/replace{Forced(force)}", new AddMemberRequest(name, peer), cancellationToken);
+    public Task<MemberChangeResponse> ReplaceAsync(string member, string name, string peer, bool force = false, string? zone = null,
+        CancellationToken cancellationToken = default)
+        => AddAsync($"{Target(member)}/replace{Forced(force)}", new AddMemberRequest(name, peer, Zone: zone), cancellationToken);
 
     /// <summary>Replaces a quarantined member's state with the leader's, and waits briefly for the repair to finish. The repair continues in the background;
     /// call again to see its progress.</summary>
@@ -91,9 +94,9 @@ public sealed class MembersClient
 
     private static string Target(string member) => $"{MembersTarget}/{Uri.EscapeDataString(member)}";
 
-    private Task<string> AddAsync(string target, AddMemberRequest body, CancellationToken cancellationToken)
+    private Task<MemberChangeResponse> AddAsync(string target, AddMemberRequest body, CancellationToken cancellationToken)
         => ChangeAsync(ApiRequest.Write(HttpMethod.Post, target).WithJson(body, ApiJson.Default.AddMemberRequest), cancellationToken);
 
-    private async Task<string> ChangeAsync(ApiRequest call, CancellationToken cancellationToken)
-        => (await _runner.RunAsync(call, cancellationToken).ConfigureAwait(false)).Read(ApiJson.Default.MemberChangeResponse).Id;
+    private async Task<MemberChangeResponse> ChangeAsync(ApiRequest call, CancellationToken cancellationToken)
+        => (await _runner.RunAsync(call, cancellationToken).ConfigureAwait(false)).Read(ApiJson.Default.MemberChangeResponse);
 }

@@ -155,7 +155,8 @@ public sealed class RaftStoreClient : IRaftStoreClient
             target.Add("cursor", Uri.EscapeDataString(cursor));
         }
 
-        ApiResponse response = await _runner.RunAsync(ApiRequest.Get(target.ToString(), "list", options.Consistency), cancellationToken).ConfigureAwait(false);
+        ApiRequest request = ApiRequest.Read(target.ToString(), "list", options.Consistency);
+        ApiResponse response = await _runner.RunAsync(request, cancellationToken).ConfigureAwait(false);
         ListResponse page = response.Read(ApiJson.Default.ListResponse);
         return page.More && string.IsNullOrEmpty(page.Cursor) ? throw response.Malformed("it announces another page without a cursor")
             : new ListPage { Revision = page.Revision, Entries = [.. (page.Items ?? []).Select(StoreEntry.Of)], Cursor = page.More ? page.Cursor : null };
@@ -174,7 +175,8 @@ public sealed class RaftStoreClient : IRaftStoreClient
     {
         options ??= new ListOptions();
         RequestTarget target = RequestTarget.Of(range).AddFlag("count_only", true).Add(options.Consistency).AddRevision(options.Revision);
-        ApiResponse response = await _runner.RunAsync(ApiRequest.Get(target.ToString(), "count", options.Consistency), cancellationToken).ConfigureAwait(false);
+        ApiRequest request = ApiRequest.Read(target.ToString(), "count", options.Consistency);
+        ApiResponse response = await _runner.RunAsync(request, cancellationToken).ConfigureAwait(false);
         return response.Read(ApiJson.Default.ListResponse).Count;
     }
 
@@ -195,7 +197,7 @@ public sealed class RaftStoreClient : IRaftStoreClient
     public async Task<long> GetRevisionAsync(CancellationToken cancellationToken = default)
     {
         // This is the cheapest linearizable read that needs no permission. It is multiplexed, because every new watch sends it.
-        ApiRequest request = ApiRequest.Get("/v1/leases?limit=1", "revision") with { IsMultiplexed = true };
+        ApiRequest request = ApiRequest.Read("/v1/leases?limit=1", "revision") with { IsMultiplexed = true };
         return (await _runner.RunAsync(request, cancellationToken).ConfigureAwait(false)).EnsureSuccess().Revision;
     }
 
@@ -203,13 +205,13 @@ public sealed class RaftStoreClient : IRaftStoreClient
     {
         if (options is null)
         {
-            return ApiRequest.Get(KeyEncoding.Target(key.Span), "get");
+            return ApiRequest.Read(KeyEncoding.Target(key.Span), "get");
         }
 
         ArgumentOutOfRangeException.ThrowIfNegative(options.MinRevision, nameof(options));
         return options.MaxStaleness is not null && options.Consistency != ReadConsistency.Stale
             ? throw new ArgumentException("Only a stale read can have a limit on its staleness.", nameof(options))
-            : ApiRequest.Get(RequestTarget.Of(key.Span).Add(options).ToString(), "get", options.Consistency);
+            : ApiRequest.Read(RequestTarget.Of(key.Span).Add(options).ToString(), "get", options.Consistency);
     }
 
     private static StoreEntry? ToEntry(StoreBytes key, ApiResponse response) => response.Status switch

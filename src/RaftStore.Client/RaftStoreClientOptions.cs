@@ -16,6 +16,11 @@ public sealed class RaftStoreClientOptions
     /// responded there, with the scheme of <see cref="Endpoints"/>. Set this to false to send everything through a load balancer.</summary>
     public bool DiscoverMembers { get; set; } = true;
 
+    /// <summary>The zone that this program runs in, as in the nodes' <c>--zone</c>; null for none. Gets, lists, counts and watches then go to the read replicas
+    /// of that zone, or else to its voters. They use other zones while none of these is healthy. Consistency is unchanged, and writes go to the
+    /// leader.</summary>
+    public string? Zone { get; set; }
+
     /// <summary>The user's name; null without a password.</summary>
     public string? User { get; set; }
 
@@ -102,7 +107,7 @@ public sealed class RaftStoreClientOptions
 
     /// <summary>Sets the options that a connection string names, and leaves the others unchanged.</summary>
     /// <remarks>The string has <c>Name=value</c> parts, separated by semicolons. Names ignore case: Endpoints, User, Password, Token, Tls, CaFile,
-    /// CertificateFile, KeyFile, ClusterId, DiscoverMembers, ExactlyOnce, UseHttp2, Timeout, AttemptTimeout and ConnectTimeout. <c>Endpoints=</c> is
+    /// CertificateFile, KeyFile, ClusterId, Zone, DiscoverMembers, ExactlyOnce, UseHttp2, Timeout, AttemptTimeout and ConnectTimeout. <c>Endpoints=</c> is
     /// optional in the first part. An endpoint without a scheme uses port 7400 by default, and https if there is a TLS file or <c>Tls=true</c>. Times look
     /// like <c>500ms</c> or <c>10s</c>. Put a value with a semicolon in quotes, and double any such quote within it.</remarks>
     /// <exception cref="ArgumentException">The string is malformed. The message names the faulty part, and never shows a secret.</exception>
@@ -122,6 +127,7 @@ public sealed class RaftStoreClientOptions
         Require(new object?[] { User, Token, CredentialProvider }.Count(given => given is not null) <= 1, "Give one of User, Token and CredentialProvider.");
         _ = FixedCredentials();
         Require(ClusterId is null || HeaderValues.IsVisibleAscii(ClusterId), "ClusterId must be the id that kvctl status shows.");
+        Require(Zone is null || HeaderValues.IsVisibleAscii(Zone), "Zone must be the name of a zone, as kvctl status shows it, or null.");
         RequireTime(Timeout, nameof(Timeout));
         RequireTime(AttemptTimeout, nameof(AttemptTimeout));
         RequireTime(ConnectTimeout, nameof(ConnectTimeout));

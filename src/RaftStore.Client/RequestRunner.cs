@@ -34,7 +34,7 @@ internal sealed class RequestRunner : IAsyncDisposable
         _cluster = new ClusterIdGuard(context, _transport, Endpoints, _monitor);
         _credentials = new CredentialSource(context.Options);
         _sessions = new SessionSource(context, this);
-        _discovery = context.Options.DiscoverMembers ? new MemberDiscovery(context, this) : null;
+        _discovery = context.Options.DiscoverMembers || context.Options.Zone is not null ? new MemberDiscovery(context, this) : null;
         _hasStartedDiscovery = _discovery is null;
         Endpoints.Disturbed += _monitor.Suspect;
         Endpoints.Disturbed += () => _discovery?.Hurry();
@@ -56,10 +56,11 @@ internal sealed class RequestRunner : IAsyncDisposable
         _transport.Dispose();
     }
 
-    /// <summary>Replaces the advertised addresses, and has the new ones probed.</summary>
-    public void Advertise(IReadOnlyCollection<Uri> addresses)
+    /// <summary>Replaces the advertised addresses and the members, and has the nodes probed if something is new.</summary>
+    public void Advertise(IReadOnlyCollection<Uri> addresses, IEnumerable<ClusterMember> members)
     {
-        if (Endpoints.SetAdvertised(addresses))
+        bool hasNewAddress = _context.Options.DiscoverMembers && Endpoints.SetAdvertised(addresses);
+        if (Endpoints.SetMembers(members) || hasNewAddress)
         {
             _monitor.Suspect();
         }

@@ -1,6 +1,6 @@
 namespace RaftStore.Client;
 
-/// <summary>Chooses the node and the delay for each retry of one call. A round tries each usable node once, the leader first. A backoff follows.</summary>
+/// <summary>Chooses the node and the delay for each retry of one call. A round tries each usable node once, the best first. A backoff follows.</summary>
 /// <remarks>Not thread-safe.</remarks>
 internal sealed class RetrySchedule(ClientContext context, EndpointSet endpoints, Call call)
 {
@@ -61,7 +61,7 @@ internal sealed class RetrySchedule(ClientContext context, EndpointSet endpoints
 
         while (!_round.IsOver)
         {
-            NodeEndpoint node = _nodes[_round.Take(endpoints.IndexOfLeader(_nodes))];
+            NodeEndpoint node = _nodes[_round.Take(endpoints.IndexOfBest(_nodes, call))];
             if (endpoints.IsUsable(node, call.Request))
             {
                 return node;

@@ -91,7 +91,7 @@ internal sealed class Watcher(ClientContext context, RequestRunner runner, KeyRa
     private async Task<ApiResponse> OpenAsync(long from, bool hasBegun, NodeEndpoint? broken, CancellationToken caller)
     {
         string target = string.Create(CultureInfo.InvariantCulture, $"{_target}&from_revision={from}");
-        ApiRequest request = ApiRequest.Get(target, "watch") with { Stream = StreamKind.Watch, IsMultiplexed = true, Avoids = broken };
+        ApiRequest request = ApiRequest.Read(target, "watch") with { Stream = StreamKind.Watch, IsMultiplexed = true, Avoids = broken };
         for (TimeSpan since = context.Now; ; await runner.PauseAsync(caller).ConfigureAwait(false))
         {
             TimeSpan left = ClientContext.Max((options.MaxOutage ?? TimeSpan.MaxValue) - (context.Now - since), AttemptMonitor.StallTime);

@@ -10,7 +10,19 @@ public sealed record ClusterStatus(
 {
     /// <summary>All voters and learners.</summary>
     public IReadOnlyList<ClusterMember> Members { get; init; } = [];
+
+    /// <summary>The zones that have a voter, sorted by name; absent if no voter has a zone.</summary>
+    public IReadOnlyList<ZoneStatus>? Zones { get; init; }
+
+    /// <summary>Says in English which zone's loss the cluster survives; absent if no voter has a zone. Programs should read <see cref="Zones"/>.</summary>
+    public string? ZoneSummary { get; init; }
 }
+
+/// <summary>Whether the cluster keeps a quorum if it loses one zone. A voter without a zone counts as lost with every zone.</summary>
+/// <param name="Voters">The number of voters in the zone.</param>
+/// <param name="SurvivesLoss">Whether a quorum remains if all other voters are healthy.</param>
+/// <param name="SurvivesLossNow">Whether the voters that are healthy now keep a quorum; absent without a leader.</param>
+public sealed record ZoneStatus(string Name, int Voters, bool SurvivesLoss, bool? SurvivesLossNow = null);
 
 /// <summary>A member and its replication state. Without a leader, the replication fields are null and no member is reported as healthy.</summary>
 /// <param name="Id">A decimal number that is never reused.</param>
@@ -89,12 +101,14 @@ public sealed record UpdateMemberRequest(string? Peer = null, string? Client = n
 /// <param name="Name">The member's name; null if it was removed.</param>
 /// <param name="Members">All members after the change.</param>
 /// <param name="Configuration">The member list, encoded as in the Raft log. A joining node needs it.</param>
+/// <param name="Warning">Present if the cluster no longer survives the loss of some zone because of this change. The change was made.</param>
 public sealed record MemberChangeResponse(
     string Id,
     [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? Name = null,
     string? ClusterId = null,
     IReadOnlyList<MemberInfo>? Members = null,
-    byte[]? Configuration = null);
+    byte[]? Configuration = null,
+    string? Warning = null);
 
 /// <summary>A member without its replication state; see <see cref="ClusterMember"/>.</summary>
 public sealed record MemberInfo(

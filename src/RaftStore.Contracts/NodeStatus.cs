@@ -47,6 +47,12 @@ public sealed record NodeStatus(
 
     /// <summary>True while a log write has been pending for the maximum election timeout; otherwise absent.</summary>
     public bool? DiskStuck { get; init; }
+
+    /// <summary>The node's <c>--zone</c>; absent if it has none. <see cref="ClusterMember.Zone"/> is what the cluster has recorded.</summary>
+    public string? Zone { get; init; }
+
+    /// <summary>The node's <c>--leader-priority</c>; absent if it is 0.</summary>
+    public int? LeaderPriority { get; init; }
 }
 
 /// <summary>A node's client connections.</summary>

@@ -13,6 +13,12 @@ public sealed record ClusterMemberView(
 {
     /// <summary>Whether the member has free disk space and memory, according to its last report.</summary>
     public Capacity Capacity { get; init; } = Capacity.Enough;
+
+    /// <summary>During a change of voters: true if the member is only among the new voters.</summary>
+    public bool IsIncoming { get; init; }
+
+    /// <summary>During a change of voters: true if the member is only among the old voters.</summary>
+    public bool IsOutgoing { get; init; }
 }
 
 /// <summary>Progress of a snapshot that is being sent to a member.</summary>

@@ -99,6 +99,10 @@ public static class CoveragePoints
         "uncommitted change reverted",
         "wiped initial member refused",
         "wiped node refused",
+        "member moved to another zone",
+        "zone cut off",
+        "zone lost for good",
+        "zone lost power",
     ];
 
     private static readonly string[] OfLeadersAndNetworks =

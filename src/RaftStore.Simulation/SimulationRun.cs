@@ -84,6 +84,7 @@ internal sealed class SimulationRun : SimulatedWorld
         _damage.Start();
         _slowLeader.Start();
         _messageFault.Start();
+        new ZoneFault(this).Start();
         long healMs = Events.NowMs + faultyMs;
         RunUntil(() => Events.NowMs >= healMs);
         Heal();
@@ -202,6 +203,11 @@ internal sealed class SimulationRun : SimulatedWorld
             if (!members.IsMember(machine.Id))
             {
                 return $"{machine.Id} was removed but does not know it";
+            }
+
+            if (machine.Replica?.View?.Rules >= RulesVersion.V5 && members.Find(machine.Id)!.Zone != machine.Zone)
+            {
+                return $"{machine.Id} has not published its zone";
             }
 
             first ??= machine;

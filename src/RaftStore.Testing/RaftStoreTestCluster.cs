@@ -62,9 +62,17 @@ public sealed class RaftStoreTestCluster : IAsyncDisposable
         try
         {
             Dictionary<string, string> members = Enumerable.Range(1, options.NodeCount).ToDictionary(i => $"n{i}", _ => cluster.ReservePort().ToString());
-            cluster.Nodes = [.. members.Keys.Select(name => new RaftStoreTestNode(cluster, name, cluster.ReservePort(), members, options))];
+            cluster.Nodes = [.. members.Keys.Select((name, i) => new RaftStoreTestNode(
+                cluster, name, options.Zones.Count == 0 ? null : options.Zones[i % options.Zones.Count], cluster.ReservePort(), members, options))];
             await Task.WhenAll(cluster.Nodes.Select(node => node.StartAsync(cancellationToken))).ConfigureAwait(false);
             await Task.WhenAll(cluster.Nodes.Select(node => node.WaitUntilReadyAsync(cancellationToken))).ConfigureAwait(false);
+            await WithinDeadlineAsync("The nodes did not publish their zones", async deadline =>
+            {
+                while (options.Zones.Count > 0 && !cluster.Nodes.All(node => node.KnowsAllZones))
+                {
+                    await Task.Delay(PollInterval, deadline).ConfigureAwait(false);
+                }
+            }, cancellationToken).ConfigureAwait(false);
             return cluster;
         }
         catch
@@ -87,6 +95,9 @@ public sealed class RaftStoreTestCluster : IAsyncDisposable
             return _clients[^1];
         }
     }
+
+    /// <summary>The nodes of a zone. Pass them to <see cref="Partition"/>, or kill each of them, to lose the zone.</summary>
+    public IReadOnlyList<RaftStoreTestNode> NodesIn(string zone) => [.. Nodes.Where(node => node.Zone == zone)];
 
     /// <summary>Creates a link, through which you can cut some clients off from the cluster.</summary>
     public RaftStoreTestLink CreateLink() => new(_disposed.Token);

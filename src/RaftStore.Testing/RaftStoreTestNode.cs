@@ -22,13 +22,15 @@ public sealed class RaftStoreTestNode
     private volatile Instance? _instance;
 
     internal RaftStoreTestNode(
-        RaftStoreTestCluster cluster, string name, IPEndPoint clientAddress, IReadOnlyDictionary<string, string> members, RaftStoreTestClusterOptions options)
+        RaftStoreTestCluster cluster, string name, string? zone, IPEndPoint clientAddress, IReadOnlyDictionary<string, string> members,
+        RaftStoreTestClusterOptions options)
     {
         string scheme = options.Flags.ContainsKey("tls-cert") ? Uri.UriSchemeHttps : Uri.UriSchemeHttp;
         (_cluster, _clientAddress, Name, Endpoint) = (cluster, clientAddress, name, new Uri($"{scheme}://{clientAddress}"));
         _options = new RaftStoreServerOptions
         {
             Name = name,
+            Zone = zone,
             DataDirectory = "/" + name,
             FileSystem = new MemoryFileSystem(),
             ListenUrl = $"{scheme}://127.0.0.1:0",
@@ -41,11 +43,17 @@ public sealed class RaftStoreTestNode
     /// <summary>The node's name: <c>n1</c>, <c>n2</c> and so on.</summary>
     public string Name { get; }
 
+    /// <summary>The node's zone from <see cref="RaftStoreTestClusterOptions.Zones"/>; null for none.</summary>
+    public string? Zone => _options.Zone;
+
     /// <summary>Where the node serves RaftStore's HTTP API, etcd's API and the dashboard.</summary>
     public Uri Endpoint { get; }
 
     /// <summary>False after the node was killed or stopped, until it restarts. A frozen node is running.</summary>
     public bool IsRunning => _instance is { Server.Stopping.IsCancellationRequested: false };
+
+    /// <summary>True once this node has applied the zone of every member.</summary>
+    internal bool KnowsAllZones => _instance?.Host.Replica?.Status.AppliedConfiguration.Members.All(member => member.Zone.Length > 0) == true;
 
     internal bool IsFrozen => _valve.IsClosed;
 

@@ -121,7 +121,7 @@ public sealed class WatchTests
 
     private static Reply Endless(string events) => new(Encoding.UTF8.GetBytes($"HTTP/1.1 200 OK\r\n\r\n{events}"), ThenHang: true);
 
-    private static string Change(long revision, string value) =>
+    internal static string Change(long revision, string value) =>
         $$"""
         event: change
         id: {{revision}}

@@ -19,6 +19,7 @@ internal static class ClientSection
         ["CertificateFile"] = (options, text) => options.CertificateFile = text,
         ["KeyFile"] = (options, text) => options.KeyFile = text,
         ["ClusterId"] = (options, text) => options.ClusterId = text,
+        ["Zone"] = (options, text) => options.Zone = text,
         ["DiscoverMembers"] = (options, text) => options.DiscoverMembers = Flag(text),
         ["ExactlyOnce"] = (options, text) => options.ExactlyOnce = Flag(text),
         ["UseHttp2"] = (options, text) => options.UseHttp2 = Flag(text),

@@ -20,4 +20,7 @@ internal static partial class BootstrapLog
 
     [LoggerMessage(2310, LogLevel.Information, "Joined cluster {Cluster} as {Name} (id {Id}), without a vote at first")]
     public static partial void Joined(ILogger log, ClusterId cluster, string name, NodeId id);
+
+    [LoggerMessage(2362, LogLevel.Warning, "The cluster has added this node, with a warning. {Warning}")]
+    public static partial void JoinWarning(ILogger log, string warning);
 }

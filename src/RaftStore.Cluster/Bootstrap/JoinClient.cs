@@ -158,6 +158,11 @@ internal sealed class JoinClient : IDisposable
     private NodeIdentity Read(string text)
     {
         MemberChangeResponse added = JsonSerializer.Deserialize(text, ApiJson.Default.MemberChangeResponse) ?? throw new FormatException("its body is null");
+        if (added.Warning is { } warning)
+        {
+            BootstrapLog.JoinWarning(_log, warning);
+        }
+
         Configuration configuration = ConfigurationCodec.TryDecode(added.Configuration ?? [])
             ?? throw new FormatException("its configuration comes from a newer version");
         NodeId id = new(uint.Parse(added.Id ?? "", NumberStyles.None, CultureInfo.InvariantCulture));

@@ -1,6 +1,7 @@
 using RaftStore.Cluster.Settings;
 using RaftStore.Kv;
 using RaftStore.Node;
+using RaftStore.Node.Membership;
 using RaftStore.Node.Runtime;
 using RaftStore.Node.Threads;
 
@@ -12,6 +13,9 @@ internal sealed class StatusLogger : IDisposable
 {
     private const int IntervalMs = 100;
 
+    /// <summary>A new cluster reaches the newest rules version well within this many polls after its first election.</summary>
+    private const int UpgradePolls = 50;
+
     private readonly Replica _replica;
     private readonly Func<NodeId, string?> _nameOf;
     private readonly string _name;
@@ -21,6 +25,8 @@ internal sealed class StatusLogger : IDisposable
     private readonly PeriodicThread _thread;
     private readonly LeaderChangeFilter _leaderChanges;
     private readonly QuotaAlarm _quota;
+    private readonly bool _hasPlacement;
+    private int _pollsWithOldRules;
     private NodeStatus _seen;
     private RulesVersion _rules;
 
@@ -38,6 +44,7 @@ internal sealed class StatusLogger : IDisposable
         _seen = replica.Status;
         _rules = replica.View?.Rules ?? RulesVersion.V1;
         _name = settings.Name;
+        _hasPlacement = settings.Zone.Length > 0 || settings.LeaderPriority != 0;
         Timeline.Add(new TimelineEvent("started", _seen.Term, _seen.Id, _name));
         _leaderChanges = new LeaderChangeFilter(_seen.Leader, _seen.Term);
         if (_seen.Divergence is { } divergence)
@@ -76,6 +83,11 @@ internal sealed class StatusLogger : IDisposable
             {
                 _rules = view.Rules;
                 NodeLog.RulesRaised(_log, (int)view.Rules, _seen.Term, view.AppliedIndex);
+            }
+
+            if (_hasPlacement && _rules < RulesVersion.V5 && !_seen.Leader.IsNone && _pollsWithOldRules < UpgradePolls && ++_pollsWithOldRules == UpgradePolls)
+            {
+                NodeLog.PlacementWaits(_log, _seen.Term, view.AppliedIndex);
             }
         }
     }
@@ -129,6 +141,10 @@ internal sealed class StatusLogger : IDisposable
         {
             Timeline.MembersChanged(now.Term, before.AppliedConfiguration, now.AppliedConfiguration);
             NoteMembers(now);
+            if (ZoneTolerance.WarningFor(before.AppliedConfiguration, now.AppliedConfiguration) is { } warning)
+            {
+                NodeLog.ZoneToleranceLowered(_log, warning, now.Term, now.AppliedIndex);
+            }
         }
     }
 
@@ -183,8 +199,8 @@ internal sealed class StatusLogger : IDisposable
         Configuration members = now.AppliedConfiguration;
         NodeLog.MembersChanged(
             _log,
-            string.Join(", ", members.Voters.Select(member => member.Name)),
-            members.Learners.IsEmpty ? "none" : string.Join(", ", members.Learners.Select(member => member.Name + (member.IsReadReplica ? " (read replica)" : ""))),
+            string.Join(", ", members.Voters.Select(Describe)),
+            members.Learners.IsEmpty ? "none" : string.Join(", ", members.Learners.Select(Describe)),
             members.IsJoint ? "; a change of voters is under way" : "",
             now.Term,
             now.AppliedIndex);
@@ -192,6 +208,17 @@ internal sealed class StatusLogger : IDisposable
         {
             _onRemoved($"according to an entry up to {now.AppliedIndex} of its own log");
         }
+    }
+
+    private static string Describe(Member member)
+    {
+        string[] placement =
+        [
+            member.IsReadReplica ? "read replica" : "",
+            member.Zone.Length > 0 ? $"zone {member.Zone}" : "",
+            member.LeaderPriority != 0 ? $"priority {member.LeaderPriority}" : "",
+        ];
+        return member.HasPlacement ? $"{member.Name} ({string.Join(", ", placement.Where(part => part.Length > 0))})" : member.Name;
     }
 
     private void NoteLogSpace(NodeStatus now)

@@ -76,6 +76,13 @@ internal sealed class FlagSet
     public string? Text(string name, string placeholder, string description, string shownDefault = "none") =>
         Declare(new FlagDefinition(name, placeholder, description, shownDefault));
 
+    /// <summary>A text that may be empty, so that a template can always pass the flag; empty if the flag was not given.</summary>
+    public string TextOrEmpty(string name, string placeholder, string description)
+    {
+        _declared.Add(new FlagDefinition(name, placeholder, description, "none"));
+        return _values.GetValueOrDefault(name).Text?.Trim() ?? "";
+    }
+
     /// <summary>A comma-separated list without empty entries; empty if the flag was not given.</summary>
     public ImmutableArray<string> List(string name, string placeholder, string description, string shownDefault = "none")
     {

@@ -71,9 +71,9 @@ internal sealed record ServerSettings(FlagSet Flags)
     public long ReadReplicaTimeoutMs { get; } = Flags.Duration("read-replica-timeout", 10 * Minute, Second, 500 * Hour,
         "While this node leads, it removes a read replica that has been silent for this long. If the replica returns, it joins again.");
 
-    public string Zone { get; init; } = Flags.Text("zone", "NAME",
+    public string Zone { get; init; } = Flags.TextOrEmpty("zone", "NAME",
         "This node's failure domain, such as an availability zone or a rack: 1 to 63 letters, digits, '.', '_' or '-'. kvctl status then says which zone's "
-        + "loss the cluster survives, and clients can read from their own zone.") ?? "";
+        + "loss the cluster survives, and clients can read from their own zone. An empty name means no zone.");
 
     public int LeaderPriority { get; init; } = Flags.Number("leader-priority", 0, -MaxLeaderPriority, MaxLeaderPriority,
         "Leadership moves to a voter with the highest priority, once that voter has been healthy for a while.", "0");

@@ -35,6 +35,8 @@ internal static class WireRecords
         AppliedIndex = member.AppliedIndex,
         LastContactMs = member.LastContactMs,
         IsVoter = member.IsVoter,
+        IsIncoming = member.IsIncoming,
+        IsOutgoing = member.IsOutgoing,
         IsCaughtUp = member.IsCaughtUp,
         SnapshotHeldBytes = member.Snapshot?.HeldBytes ?? 0,
         SnapshotBytes = member.Snapshot?.LengthBytes ?? 0,
@@ -74,6 +76,8 @@ internal static class WireRecords
 
             members.Add(new ClusterMemberView(member, record.IsVoter, record.IsCaughtUp, record.MatchIndex, record.AppliedIndex, record.LastContactMs)
             {
+                IsIncoming = record.IsIncoming,
+                IsOutgoing = record.IsOutgoing,
                 Snapshot = record.SnapshotBytes > 0 ? new SnapshotTransfer(record.SnapshotHeldBytes, record.SnapshotBytes) : null,
                 Capacity = new Capacity(!record.LacksLogSpace, !record.LacksMemory),
             });

@@ -54,7 +54,9 @@ internal sealed class ClusterStatusHandler(LoopContext context, PeerRpc rpc) : L
         List<ClusterMemberView> members = new(core.Configuration.Members.Length);
         foreach (Member member in core.Configuration.Members)
         {
-            members.Add(ViewOf(member, progress));
+            bool votes = core.Configuration.KeepsVote(member.Id);
+            bool voted = core.Configuration.IsJoint ? core.Configuration.OutgoingIds.Contains(member.Id) : votes;
+            members.Add(ViewOf(member, progress) with { IsIncoming = votes && !voted, IsOutgoing = voted && !votes });
         }
 
         return new ClusterView(context.IsLeader, core.Leader, core.Term, core.CommitIndex, members);

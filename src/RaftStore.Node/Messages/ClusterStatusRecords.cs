@@ -91,6 +91,14 @@ public sealed record MemberStatusRecord
     /// <summary>Whether the member is low on memory.</summary>
     [ProtoMember(10)]
     public bool LacksMemory { get; init; }
+
+    /// <inheritdoc cref="ClusterMemberView.IsIncoming"/>
+    [ProtoMember(14)]
+    public bool IsIncoming { get; init; }
+
+    /// <inheritdoc cref="ClusterMemberView.IsOutgoing"/>
+    [ProtoMember(15)]
+    public bool IsOutgoing { get; init; }
 }
 
 /// <summary>A <see cref="Raft.Membership.Member"/>.</summary>

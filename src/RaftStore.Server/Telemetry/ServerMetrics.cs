@@ -2,6 +2,7 @@ using System.Diagnostics;
 using System.Diagnostics.Metrics;
 using RaftStore.Cluster.Hosting;
 using RaftStore.Kv;
+using RaftStore.Node.Membership;
 using RaftStore.Server.Connections;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Audit;
@@ -56,6 +57,11 @@ internal sealed class ServerMetrics(
         Member("raftstore_raft_read_replicas", "Read replicas in the current configuration.",
             () => node.Status.Configuration.Learners.Count(learner => learner.IsReadReplica));
         Member("raftstore_read_replica", "1 if this node is a read replica.", () => Flag(node.IsReadReplica));
+        Member("raftstore_zone_loss_survivable", "1 if the voters outside `lost_zone` are a quorum, whether or not they are up now.", "lost_zone", () =>
+        {
+            var zones = ZoneTolerance.Of(node.Status.Configuration);
+            return zones.Zones.Select(zone => (zone, (double)Flag(zones.Survives(zone))));
+        });
         Member("raftstore_raft_staleness_seconds", "The maximum staleness of a read on this node. Missing until a leader has contacted the node.",
             () => node.Status.FreshAsOfMs is >= 0 and long freshMs ? Math.Max(0, node.Clock.NowMs - freshMs) / 1e3 : null);
         Member("raftstore_raft_quorum_round_trip_seconds", "A voter's shortest round trip to a quorum in the last 3 s, in steps of about 10 ms.",

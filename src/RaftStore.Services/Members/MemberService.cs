@@ -1,6 +1,7 @@
 using System.Globalization;
 using RaftStore.Kv;
 using RaftStore.Node;
+using RaftStore.Node.Membership;
 using RaftStore.Node.Runtime;
 using RaftStore.Raft;
 using RaftStore.Raft.Membership;
@@ -39,7 +40,8 @@ internal sealed record NewMember(string Name, string Peer, string? Client, bool 
 /// <param name="Outcome">The leader's response.</param>
 /// <param name="Members">The members after the change.</param>
 /// <param name="Problem">Why the change failed or has an unknown outcome; null on success.</param>
-internal readonly record struct MemberOutcome(AdminOutcome Outcome, Configuration Members, Problem? Problem);
+/// <param name="Warning">The zones whose loss the cluster no longer survives, in a few sentences; null if there are none.</param>
+internal readonly record struct MemberOutcome(AdminOutcome Outcome, Configuration Members, Problem? Problem, string? Warning = null);
 
 /// <summary>Adds, moves, removes, promotes and repairs members, and transfers leadership, for every API. The node must be bootstrapped.</summary>
 internal sealed class MemberService(NodeHost host, Authorizer permissions, ServerSettings settings)
@@ -79,6 +81,12 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
         if (added.Instance != 0 && members.Members.FirstOrDefault(member => IsNameless(member) && member.PeerAddress == added.Peer) is { } nameless)
         {
             return ChangeAsync(call, added.ToUpdate(nameless.Id));
+        }
+
+        if (added is { Instance: 0, Zone: "" } && members.Find(replaces) is { } replaced)
+        {
+            // Until the replacement starts and reports its zone, assume that it is where the old member was.
+            added = added with { Zone = replaced.Zone };
         }
 
         Member? present = members.Members.LastOrDefault(member => string.Equals(member.Name, added.Name, StringComparison.Ordinal));
@@ -216,6 +224,7 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
                 "A read replica needs rules version 5. Upgrade and start all members, run kvctl upgrade finalize, and try again."));
         }
 
+        Configuration before = Members;
         AdminOutcome outcome = await Replica.ChangeMembershipAsync(supported, DeadlineOf(call));
         if (MemberProblems.Of(outcome, Members) is { } failed)
         {
@@ -228,6 +237,7 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
         Problem? unread = isShown || await Replica.ConfirmReadAsync(DeadlineOf(call)) == RefusalReason.None
             ? null
             : new Problem(ProblemType.Timeout, "The change is done, but this node could not read the members back in time. Ask for them again.");
-        return new MemberOutcome(outcome, Replica.Status.AppliedConfiguration, unread);
+        Configuration after = Replica.Status.AppliedConfiguration;
+        return new MemberOutcome(outcome, after, unread, ZoneTolerance.WarningFor(before, after));
     }
 }

@@ -1,3 +1,4 @@
+using RaftStore.Node.Membership;
 using RaftStore.Raft.Core;
 using RaftStore.Simulation.Machines;
 using RaftStore.Simulation.Tracing;
@@ -169,7 +170,24 @@ internal sealed class ConfigurationInvariants
             Configuration before = Committed.Configuration ?? configuration;
             Committed = (index, configuration);
             NoteCommitted(before, configuration);
+            CheckZones(before, configuration);
         }
+    }
+
+    // What the product reports about the loss of a zone must agree with the simulator's own quorum rule.
+    private void CheckZones(Configuration before, Configuration now)
+    {
+        _invariants.Coverage.Hit("member moved to another zone",
+            now.Members.Count(member => before.Find(member.Id) is { Zone: not "" } old && old.Zone != member.Zone));
+        var tolerance = ZoneTolerance.Of(now);
+        foreach (string zone in tolerance.Zones)
+        {
+            bool remains = Decides(now, id => IsUp(id) && now.Find(id)!.Zone is { Length: > 0 } own && own != zone);
+            SimAssert.That(tolerance.Survives(zone, IsUp) == remains,
+                $"{Describe(now)} {(remains ? "keeps" : "loses")} its quorum without zone {zone}, but the opposite is reported");
+        }
+
+        bool IsUp(NodeId id) => _world.Machine(id) is { IsUp: true };
     }
 
     private void NoteCommitted(Configuration before, Configuration now)
@@ -213,6 +231,9 @@ internal sealed class ConfigurationInvariants
                 $"{id} appends the configuration of entry {now.Index} with {now.Commit} committed, which is not of its term {now.Term}");
             SimAssert.That(before.Index <= now.Commit,
                 $"{id} appends the configuration of entry {now.Index} while that of entry {before.Index} is not committed");
+            bool isFirstPlacement = now.Configuration.Members.Any(one => one.HasPlacement) && !before.Configuration.Members.Any(one => one.HasPlacement);
+            SimAssert.That(!isFirstPlacement || machine.Replica.View?.Rules >= RulesVersion.V5,
+                $"{id} appends a placement in entry {now.Index} before rules version 5, so an older build could not read it");
             CheckStep(id, now.Index, before.Configuration, now.Configuration);
         }
     }

@@ -74,6 +74,9 @@ public sealed record FaultProfile
     /// <summary>The faults during DNS discovery; null if the run uses a static list of initial members.</summary>
     public DiscoveryFaults? Discovery { get; init; }
 
+    /// <summary>The number of zones that the machines are spread over; 0 for none.</summary>
+    public int Zones { get; init; }
+
     /// <summary>The fault profile of a seed.</summary>
     public static FaultProfile Draw(ulong seed)
     {
@@ -106,8 +109,10 @@ public sealed record FaultProfile
         bool isQuiet = profile.MembershipEveryMs == 0 && profile.Machines >= 3;
         RandomStream disks = new(seed, "fault profile of disks");
         RandomStream logs = new(seed, "fault profile of logs");
+        RandomStream zones = new(seed, "fault profile of zones");
         return profile with
         {
+            Zones = zones.OneIn(3) ? (int)zones.Between(2, 4) : 0,
             KeptLogBytes = logs.OneIn(2) ? 0 : logs.Between(4 << 10, 128 << 10),
             FalsifiesHashes = profile.FalsifiesHashes && isQuiet,
             CorruptsState = !profile.FalsifiesHashes && isQuiet,

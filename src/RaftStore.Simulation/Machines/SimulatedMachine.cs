@@ -41,6 +41,7 @@ internal sealed class SimulatedMachine : IPeerTransport
         Number = number;
         Name = name ?? SimulatedWorld.NameOf(number);
         Address = address ?? SimulatedWorld.AddressOf(number);
+        Zone = world.ZoneOf(number);
         _random = new RandomStream(world.Seed, $"machine {number}");
         _loopTimes = new RandomStream(world.Seed, $"pump times {number}");
         _workers = new MachineWorkers(world, this);
@@ -59,6 +60,9 @@ internal sealed class SimulatedMachine : IPeerTransport
     public string Name { get; }
 
     public string Address { get; }
+
+    /// <summary>The machine's <c>--zone</c>; empty for none. Change it only while the process is down.</summary>
+    public string Zone { get; set; }
 
     /// <summary>The machine's member id; none until the machine joins.</summary>
     public NodeId Id { get; private set; }
@@ -277,6 +281,7 @@ internal sealed class SimulatedMachine : IPeerTransport
                 ReadReplicaTimeoutMs = 3_000,
             },
             SnapshotLogBytes = _world.Profile.SnapshotLogBytes,
+            Zone = Zone,
             SnapshotChunkBytes = 4 << 10,
             LogReserveBytes = 32 << 10,
             LeaderPriority = LeaderPriority ?? DrawPriority(),

@@ -59,6 +59,9 @@ internal abstract class SimulatedWorld
 
     public static string NameOf(int number) => string.Create(CultureInfo.InvariantCulture, $"n{number}");
 
+    /// <summary>The name of one of the run's zones, for any number; empty in a run without zones.</summary>
+    public string ZoneOf(int number) => Profile.Zones == 0 ? "" : string.Create(CultureInfo.InvariantCulture, $"z{number % Profile.Zones}");
+
     public static string AddressOf(int number) => string.Create(CultureInfo.InvariantCulture, $"machine-{number}:1");
 
     /// <summary>The machine with the given member id; null if no machine ever had that id.</summary>

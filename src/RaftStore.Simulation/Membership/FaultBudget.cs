@@ -43,14 +43,22 @@ internal sealed class FaultBudget
         return true;
     }
 
-    /// <summary>Draws the machines that stay broken in the second phase: none, or as many as the cluster can tolerate.</summary>
+    /// <summary>Draws the machines that stay broken in the second phase: none, the largest zone or as many as the cluster can tolerate.</summary>
     public IReadOnlyList<SimulatedMachine> DrawPermanentFailures()
     {
         List<SimulatedMachine> broken = [];
-        if (_random.OneIn(2) || _membership.IsChangingVoters || _world.Profile.FalsifiesHashes || _world.Profile.CorruptsState)
+        SimulatedMachine[]? zone = _world.Present.Where(machine => machine.Zone.Length > 0).GroupBy(machine => machine.Zone).Select(same => same.ToArray())
+            .Where(CanLose).MaxBy(machines => machines.Length);
+        if ((_random.OneIn(2) && zone is null) || _membership.IsChangingVoters || _world.Profile.FalsifiesHashes || _world.Profile.CorruptsState)
         {
             // Leave no machine broken: a pending membership change may need every machine, and a quarantined machine cannot replace a broken leader.
             return broken;
+        }
+
+        if (zone is not null)
+        {
+            _world.Coverage.Hit("zone lost for good");
+            return zone;
         }
 
         List<SimulatedMachine> candidates = [.. _world.Present];

@@ -29,7 +29,7 @@ internal static class MemberCommand
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             string leader = await session.Client.Members.TransferAsync(session.Parsed.GetValue(to), cancellationToken);
-            PrintResult(session, "leader", leader, $"{leader} is the leader");
+            session.Print((session.IsJson ? Json.Write(json => json.WriteString("leader", leader)) : $"{leader} is the leader") + "\n");
             return ExitCode.Ok;
         });
         return command;
@@ -37,7 +37,7 @@ internal static class MemberCommand
 
     private static Command CreateList()
     {
-        var command = new Command("list", "Lists the members, their addresses and how far each lags behind.");
+        var command = new Command("list", "Lists the members, their zones and addresses, and how far each lags behind.");
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
             Print(session, await GetClusterAsync(session, cancellationToken));
@@ -51,19 +51,20 @@ internal static class MemberCommand
         var name = new Argument<string>("NAME") { Description = "The new member's name." };
         Option<string> peer = Peer();
         var client = new Option<string?>("--client") { Description = "The URL that clients will use.", HelpName = "URL" };
+        Option<string?> zone = Zone("Its zone, until the node reports its own --zone.");
         var learner = new Option<bool>("--learner") { Description = "Keep it a learner until you run member promote." };
         Option<bool> force = Force("Add it even if no node, or another one, responds at --peer.");
         var command = new Command("add",
             "Adds a running node. It becomes a voter once it has caught up. You rarely need this: a node started with --join adds itself.")
         {
-            name, peer, client, learner, force,
+            name, peer, client, zone, learner, force,
         };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             string added = session.Parsed.GetValue(name)!;
-            string id = await session.Client.Members.AddAsync(added, session.Parsed.GetValue(peer)!, session.Parsed.GetValue(client),
-                !session.Parsed.GetValue(learner), session.Parsed.GetValue(force), cancellationToken);
-            PrintResult(session, "id", id, $"{added} (id {id}) was added");
+            MemberChangeResponse done = await session.Client.Members.AddAsync(added, session.Parsed.GetValue(peer)!, session.Parsed.GetValue(client),
+                !session.Parsed.GetValue(learner), session.Parsed.GetValue(force), session.Parsed.GetValue(zone), cancellationToken);
+            PrintChange(session, done, $"{added} (id {done.Id}) was added");
             return ExitCode.Ok;
         });
         return command;
@@ -75,8 +76,8 @@ internal static class MemberCommand
         var command = new Command("promote", "Promotes a learner that has caught up to a voter.") { member };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
-            string id = await session.Client.Members.PromoteAsync(session.Parsed.GetValue(member)!, cancellationToken);
-            PrintResult(session, "id", id, $"{session.Parsed.GetValue(member)} has a vote");
+            MemberChangeResponse done = await session.Client.Members.PromoteAsync(session.Parsed.GetValue(member)!, cancellationToken);
+            PrintChange(session, done, $"{session.Parsed.GetValue(member)} has a vote");
             return ExitCode.Ok;
         });
         return command;
@@ -98,9 +99,9 @@ internal static class MemberCommand
                 throw new UsageException("the new address is missing; give --peer, --client or both");
             }
 
-            string id = await session.Client.Members.UpdateAsync(session.Parsed.GetValue(member)!, session.Parsed.GetValue(peer),
+            MemberChangeResponse done = await session.Client.Members.UpdateAsync(session.Parsed.GetValue(member)!, session.Parsed.GetValue(peer),
                 session.Parsed.GetValue(client), session.Parsed.GetValue(force), cancellationToken);
-            PrintResult(session, "id", id, $"{session.Parsed.GetValue(member)} was changed");
+            PrintChange(session, done, $"{session.Parsed.GetValue(member)} was changed");
             return ExitCode.Ok;
         });
         return command;
@@ -113,8 +114,9 @@ internal static class MemberCommand
         var command = new Command("remove", "Removes a member. Its process then exits by itself.") { member, force };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
-            string id = await session.Client.Members.RemoveAsync(session.Parsed.GetValue(member)!, session.Parsed.GetValue(force), cancellationToken);
-            PrintResult(session, "id", id, $"{session.Parsed.GetValue(member)} was removed");
+            MemberChangeResponse done = await session.Client.Members.RemoveAsync(
+                session.Parsed.GetValue(member)!, session.Parsed.GetValue(force), cancellationToken);
+            PrintChange(session, done, $"{session.Parsed.GetValue(member)} was removed");
             return ExitCode.Ok;
         });
         return command;
@@ -146,7 +148,7 @@ internal static class MemberCommand
 
             foreach (ClusterMember member in leaving)
             {
-                PrintResult(session, "id", await session.Client.Members.RemoveAsync(member.Id, force: false, cancellationToken), $"{member.Name} was removed");
+                PrintChange(session, await session.Client.Members.RemoveAsync(member.Id, force: false, cancellationToken), $"{member.Name} was removed");
             }
 
             return ExitCode.Ok;
@@ -159,18 +161,20 @@ internal static class MemberCommand
         Argument<string> member = Member();
         var name = new Option<string?>("--name") { Description = "The new member's name. Default: the old one's.", HelpName = "NAME" };
         Option<string> peer = Peer();
+        Option<string?> zone = Zone("The new member's zone, until the node reports its own --zone. Default: the old one's.");
         Option<bool> force = Force("Replace it even if it is alive, or if a third node responds at --peer.");
         var command = new Command("replace",
-            "Replaces a dead member with a new one, in one step. Then start the new one with raftstore --join.") { member, name, peer, force };
+            "Replaces a dead member with a new one, in one step. Then start the new one with raftstore --join.") { member, name, peer, zone, force };
         command.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             string old = session.Parsed.GetValue(member)!;
             string added = session.Parsed.GetValue(name) ?? old;
-            string id = await session.Client.Members.ReplaceAsync(old, added, session.Parsed.GetValue(peer)!, session.Parsed.GetValue(force),
-                cancellationToken);
-            PrintResult(session, "id", id, $"{added} (id {id}) will replace {old}. Start it with an empty data directory:\n"
+            MemberChangeResponse done = await session.Client.Members.ReplaceAsync(old, added, session.Parsed.GetValue(peer)!, session.Parsed.GetValue(force),
+                session.Parsed.GetValue(zone), cancellationToken);
+            string zoneFlag = done.Members?.FirstOrDefault(one => one.Id == done.Id)?.Zone is { } given ? $"--zone {Escaper.Line(given)} " : "";
+            PrintChange(session, done, $"{added} (id {done.Id}) will replace {old}. Start it with an empty data directory:\n"
                 + $"  raftstore --name {added} --data DIRECTORY --listen http://HOST:PORT --peer-listen {session.Parsed.GetValue(peer)} "
-                + $"--join {await FindJoinAddressAsync(session, old, added, cancellationToken)}"
+                + $"{zoneFlag}--join {await FindJoinAddressAsync(session, old, added, cancellationToken)}"
                 + (added == old ? "\nIf it was started with --cluster or --discover, that command works too." : ""));
             return ExitCode.Ok;
         });
@@ -224,8 +228,22 @@ internal static class MemberCommand
 
     private static Option<bool> Force(string description) => new("--force") { Description = description };
 
-    private static void PrintResult(Session session, string name, string value, string text)
-        => session.Print((session.IsJson ? Json.Write(json => json.WriteString(name, value)) : text) + "\n");
+    private static Option<string?> Zone(string description) => new("--zone") { Description = description, HelpName = "NAME" };
+
+    private static void PrintChange(Session session, MemberChangeResponse done, string text)
+    {
+        session.Print((session.IsJson ? Json.Write(WriteChange) : text) + "\n");
+        if (done.Warning is { } warning)
+        {
+            session.Note($"warning: {warning}");
+        }
+
+        void WriteChange(Utf8JsonWriter json)
+        {
+            json.WriteString("id", done.Id);
+            Json.WriteOptional(json, "warning", done.Warning);
+        }
+    }
 
     private static void Print(Session session, ClusterStatus cluster)
     {
@@ -240,18 +258,20 @@ internal static class MemberCommand
 
         // During a replacement, the old and the new member have the same name until the new member becomes a voter.
         string? leader = cluster.Members.Where(member => member.Name == cluster.Leader).MaxBy(member => member.Role == "voter")?.Id;
-        string[] headings = ["id", "name", "role", "peer", "client", "match", "lag", "health"];
-        Tables.Print(session.Io, headings, cluster.Members.Select(member => new[]
-        {
+        string[] headings = ["id", "name", "role", .. PlacementOutput.Headings(cluster), "peer", "client", "match", "lag", "health"];
+        Tables.Print(session.Io, headings, cluster.Members.Select(string[] (member) =>
+        [
             member.Id,
             member.Name,
-            member.Id == leader ? "leader" : member.CaughtUp == true ? "learner, caught up" : member.Role ?? "",
+            member.Id == leader ? "leader" : RoleOf(member),
+            .. PlacementOutput.Cells(cluster, member),
             member.Peer ?? "",
             member.Client?.Replace("http://", "", StringComparison.Ordinal) ?? "",
             member.Healthy == true ? member.MatchIndex?.ToString(CultureInfo.InvariantCulture) ?? "" : "",
             member.Healthy == true ? member.Lag?.ToString(CultureInfo.InvariantCulture) ?? "" : "",
             isFromLeader ? HealthOf(member) : "unknown",
-        }), "match", "lag", "id", "client");
+        ]), "match", "lag", "id", "client");
+        PlacementOutput.PrintSummary(session, cluster);
         if (!isFromLeader)
         {
             session.Note("no leader responds, and only a leader knows who is healthy; kvctl status asks every node itself");
@@ -260,6 +280,13 @@ internal static class MemberCommand
 
     /// <summary>Whether the leader sent this status. Only the leader reports members as healthy, and it always reports itself as healthy.</summary>
     private static bool IsFromLeader(ClusterStatus cluster) => cluster.Members.Any(member => member.Healthy == true);
+
+    private static string RoleOf(ClusterMember member) => member switch
+    {
+        { ReadReplica: true } => "read replica",
+        { CaughtUp: true } => "learner, caught up",
+        _ => member.Role ?? "",
+    };
 
     private static string HealthOf(ClusterMember member) => member switch
     {
@@ -275,6 +302,7 @@ internal static class MemberCommand
     {
         bool isFromLeader = IsFromLeader(cluster);
         json.WriteString("leader", cluster.Leader);
+        PlacementOutput.WriteZones(json, cluster);
         json.WriteStartArray("members");
         foreach (ClusterMember member in cluster.Members)
         {
@@ -282,6 +310,7 @@ internal static class MemberCommand
             json.WriteString("id", member.Id);
             json.WriteString("name", member.Name);
             json.WriteString("role", member.Role);
+            PlacementOutput.Write(json, member);
             json.WriteString("peer", member.Peer);
             json.WriteString("client", member.Client);
             if (isFromLeader)

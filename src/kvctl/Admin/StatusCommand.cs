@@ -7,16 +7,14 @@ namespace RaftStore.Kvctl.Admin;
 /// <summary><c>status</c>: prints a table of all members. Each row combines the member's own status with the leader's view of that member.</summary>
 internal static class StatusCommand
 {
-    private static readonly string[] Headings =
-        ["member", "address", "role", "term", "leader", "commit", "applied", "lag", "revision", "keys", "state hash", "version", "health"];
-
     /// <summary>The columns to omit on a narrow terminal, least useful first.</summary>
-    private static readonly string[] OptionalColumns = ["state hash", "applied", "leader", "term", "commit", "version", "revision", "keys", "address", "lag"];
+    private static readonly string[] OptionalColumns =
+        ["state hash", "applied", "leader", "term", "commit", "version", "revision", "keys", "address", "lag", "priority"];
 
     public static Command Create()
     {
-        var command = new Command("status", "Shows the role, lag, version and health of every member, and the memory use. A narrow terminal gets "
-            + "fewer columns; -o json has everything. Exits with 4 if there is no leader.");
+        var command = new Command("status", "Shows the role, zone, lag, version and health of every member, the memory use, and which zone's loss the "
+            + "cluster survives. A narrow terminal gets fewer columns; -o json has everything. Exits with 4 if there is no leader.");
         command.SetAction(isWrite: false, RunAsync);
         return command;
     }
@@ -37,7 +35,8 @@ internal static class StatusCommand
         else
         {
             session.Print(view.Headline + "\n");
-            Tables.Print(session.Io, Headings, view.Rows.Select(row => Cells(row, view)), OptionalColumns);
+            Tables.Print(session.Io, Headings(view), view.Rows.Select(row => Cells(row, view)), OptionalColumns);
+            PlacementOutput.PrintSummary(session, view.Cluster);
             PrintMemory(session, view);
         }
 
@@ -119,6 +118,12 @@ internal static class StatusCommand
         return ExitCode.Ok;
     }
 
+    private static string[] Headings(ClusterView view) =>
+    [
+        "member", "address", "role", .. PlacementOutput.Headings(view.Cluster),
+        "term", "leader", "commit", "applied", "lag", "revision", "keys", "state hash", "version", "health",
+    ];
+
     private static string[] Cells(MemberRow row, ClusterView view)
     {
         // A node that is still starting reports only its name.
@@ -130,7 +135,8 @@ internal static class StatusCommand
         [
             sharesName ? $"{row.Name} (id {row.Member!.Id})" : row.Name ?? "?",
             row.Address ?? "",
-            status?.Role ?? row.Member?.Role ?? "",
+            row.Role ?? "",
+            .. PlacementOutput.Cells(view.Cluster, row.Member),
             Text(status?.Term),
             status is null ? "" : status.Leader ?? "none",
             Text(status?.CommitIndex),
@@ -150,6 +156,7 @@ internal static class StatusCommand
         json.WriteString("leader", view.Leader is { Length: > 0 } leader ? leader : null);
         json.WriteNumber("term", view.Term);
         json.WriteNumber("commitIndex", view.CommitIndex);
+        PlacementOutput.WriteZones(json, view.Cluster);
         json.WriteStartArray("members");
         foreach (MemberRow row in view.Rows)
         {
@@ -160,6 +167,7 @@ internal static class StatusCommand
             json.WriteBoolean("reachable", row.Status is not null);
             json.WriteString("health", row.Health);
             Json.WriteOptional(json, "role", row.Status?.Role ?? row.Member?.Role);
+            PlacementOutput.Write(json, row.Member);
             Json.WriteOptional(json, "term", row.Status?.Term);
             Json.WriteOptional(json, "leader", row.Status?.Leader);
             Json.WriteOptional(json, "commitIndex", row.Status?.CommitIndex);

@@ -17,6 +17,7 @@ internal static class ChaosCommand
         {
             CreatePartition(),
             CreateIsolate(),
+            CreateZone(),
             CreateOneway(),
             CreateDelay(),
             CreateStall(),
@@ -59,6 +60,25 @@ internal static class ChaosCommand
             RequireOthers(nodes, "there is nothing to cut it from");
             plan.Partition([[one], [.. nodes.Except(one)]]);
             return $"{one.Name} is cut from all others";
+        });
+        return command;
+    }
+
+    private static Command CreateZone()
+    {
+        var zone = new Argument<string>("ZONE") { Description = "A zone, as kvctl status shows it." };
+        var command = new Command("zone", "Partitions all nodes of a zone from all others.") { zone };
+        SetAction(command, (session, nodes, plan) =>
+        {
+            string name = session.Parsed.GetValue(zone)!;
+            ILookup<bool, ChaosNode> isInside = nodes.All.ToLookup(node => node.Zone == name);
+            if (isInside.Count < 2)
+            {
+                throw new UsageException($"{(isInside.Contains(true) ? "every" : "no")} node is in zone '{name}'; kvctl status shows the zones");
+            }
+
+            plan.Partition([[.. isInside[true]], [.. isInside[false]]]);
+            return $"zone {name} ({Names(isInside[true])}) is cut from all others";
         });
         return command;
     }

@@ -7,7 +7,8 @@ namespace RaftStore.Kvctl.Chaos;
 /// <summary>A target of fault injection.</summary>
 /// <param name="Id">Its id, as text.</param>
 /// <param name="Address">Its client address; null if unknown.</param>
-internal sealed record ChaosNode(string Name, string Id, Uri? Address);
+/// <param name="Zone">Its zone; null for none.</param>
+internal sealed record ChaosNode(string Name, string Id, Uri? Address, string? Zone = null);
 
 /// <summary>The members of the cluster, with lookup by name, number or id.</summary>
 internal sealed class ChaosNodes
@@ -29,7 +30,7 @@ internal sealed class ChaosNodes
         }
 
         return Of(view.Rows.Where(row => row is { Name: not null, Member: not null })
-            .Select(row => new ChaosNode(row.Name!, row.Member!.Id, row.Endpoint)));
+            .Select(row => new ChaosNode(row.Name!, row.Member!.Id, row.Endpoint, row.Member.Zone)));
     }
 
     public static ChaosNodes Of(IEnumerable<ChaosNode> nodes) => new([.. nodes.OrderBy(node => node.Name, StringComparer.Ordinal)]);

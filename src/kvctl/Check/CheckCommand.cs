@@ -14,14 +14,15 @@ internal static class CheckCommand
         var duration = Option("--duration", "DURATION", "30s", "How long the clients run.");
         var chaos = new Option<string?>("--chaos")
         {
-            Description = "Faults to inject: kill, failover, pause, partition, oneway, delay, stall, reset. The last five need --enable-fault-injection.",
+            Description = "Faults to inject: kill, failover, pause, zonekill, partition, oneway, delay, stall, reset, zone. The last six need "
+                + "--enable-fault-injection. zone and zonekill cut off or kill each zone in turn.",
             HelpName = "FAULT,…",
         };
         var script = Option(
             "--cluster-script",
             "FILE",
             DefaultScript,
-            "The script that kill, failover and pause use. It is called with kill, start, pause or resume, and a node's name.");
+            "The script that kill, failover, pause and zonekill use. It is called with kill, start, pause or resume, and a node's name.");
         var seed = new Option<int?>("--seed") { Description = "The seed for the random choices. Default: a new one each time.", HelpName = "N" };
         var clients = Option("--clients", "N", 64, "Number of clients. Each has one request at a time.");
         var keys = Option("--keys", "N", 10, "Number of keys that are written repeatedly.");
@@ -79,6 +80,11 @@ internal static class CheckCommand
 
         CheckMembers members = MembersOf(cluster, session);
         IReadOnlyList<CheckNode> nodes = members.Nodes;
+        if (options.Faults.Any(fault => fault is FaultKind.Zone or FaultKind.ZoneKill) && nodes.DistinctBy(node => node.Zone).Count() < 2)
+        {
+            throw new UsageException("--chaos zone and zonekill need members in different zones; start the nodes with --zone");
+        }
+
         session.Note(
             string.Create(CultureInfo.InvariantCulture,
             $"check: {nodes.Count} {(nodes.Count == 1 ? "node" : "nodes")} ({string.Join(", ", nodes.Select(node => node.Name))}), {options.Clients} "
@@ -111,7 +117,7 @@ internal static class CheckCommand
             bool isLearner = member.Role == "learner";
             if (Uri.TryCreate(member.Client, UriKind.Absolute, out Uri? endpoint))
             {
-                nodes.Add(new CheckNode(member.Name, endpoint, isLearner));
+                nodes.Add(new CheckNode(member.Name, endpoint, isLearner, member.Zone));
             }
             else
             {
@@ -140,9 +146,11 @@ internal static class CheckCommand
                 "oneway" => FaultKind.OneWay,
                 "delay" => FaultKind.Delay,
                 "stall" => FaultKind.Stall,
+                "zone" => FaultKind.Zone,
+                "zonekill" => FaultKind.ZoneKill,
                 "failover" => FaultKind.Failover,
                 "reset" => FaultKind.Reset,
-                _ => throw new UsageException($"--chaos '{part}' is not one of kill, pause, partition, oneway, delay, stall, failover, reset"),
+                _ => throw new UsageException($"--chaos '{part}' is not one of kill, pause, partition, oneway, delay, stall, failover, reset, zone, zonekill"),
             });
         }
 

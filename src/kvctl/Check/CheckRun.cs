@@ -173,8 +173,8 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
             if (await connection.GetAsync("/v1/faults", ApiJson.Default.NodeFaults) is null)
             {
                 throw new UsageException(
-                    $"--chaos partition, oneway, delay, stall and reset need nodes that were started with --enable-fault-injection, and {connection.Node.Name} "
-                    + $"was not");
+                    $"--chaos partition, oneway, delay, stall, reset and zone need nodes that were started with --enable-fault-injection, and "
+                    + $"{connection.Node.Name} was not");
             }
         }
     }

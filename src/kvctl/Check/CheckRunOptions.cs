@@ -29,6 +29,12 @@ internal enum FaultKind
 
     /// <summary>The connections between two nodes are closed again and again.</summary>
     Reset,
+
+    /// <summary>All nodes of a zone are cut off from the other nodes.</summary>
+    Zone,
+
+    /// <summary>All nodes of a zone are killed and started again.</summary>
+    ZoneKill,
 }
 
 /// <summary>The options of a check.</summary>
@@ -82,15 +88,16 @@ internal sealed record CheckRunOptions
     public required string CommandLine { get; init; }
 
     /// <summary>Whether the nodes need --enable-fault-injection.</summary>
-    public bool NeedsFaultInjection => Faults.Any(fault => fault is not (FaultKind.Kill or FaultKind.Failover or FaultKind.Pause));
+    public bool NeedsFaultInjection => Faults.Any(fault => fault is not (FaultKind.Kill or FaultKind.Failover or FaultKind.Pause or FaultKind.ZoneKill));
 
     /// <summary>Whether the faults need the script that kills and pauses nodes.</summary>
-    public bool NeedsScript => Faults.Any(fault => fault is FaultKind.Kill or FaultKind.Failover or FaultKind.Pause);
+    public bool NeedsScript => Faults.Any(fault => fault is FaultKind.Kill or FaultKind.Failover or FaultKind.Pause or FaultKind.ZoneKill);
 }
 
 /// <summary>A node that receives requests.</summary>
 /// <param name="Endpoint">Its client address.</param>
-internal sealed record CheckNode(string Name, Uri Endpoint, bool IsLearner = false);
+/// <param name="Zone">Its zone; null for none.</param>
+internal sealed record CheckNode(string Name, Uri Endpoint, bool IsLearner = false, string? Zone = null);
 
 /// <summary>A member that receives no requests, because its client address is not known.</summary>
 internal sealed record SkippedMember(string Name, bool IsLearner)

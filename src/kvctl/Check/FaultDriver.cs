@@ -23,6 +23,7 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
     private readonly Stack<(string What, bool IsTriedOnce, Func<Task<string?>> Undo)> _undo = new();
     private readonly List<string> _problems = [];
     private int _omittedProblems;
+    private int _lostZones;
 
     /// <summary>The injected faults and their times. If an injection partly failed, only the successful part is listed.</summary>
     public IReadOnlyList<FaultSpan> Spans => _spans;
@@ -85,9 +86,10 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
 
     private async Task DoAsync(FaultKind kind, CancellationToken stop)
     {
-        (NodeConnection[] victims, NodeConnection[] others) = DrawVictims(kind);
+        (NodeConnection[] victims, NodeConnection[] others) = kind is FaultKind.Zone or FaultKind.ZoneKill ? NextZone() : DrawVictims(kind);
         string what = kind switch
         {
+            FaultKind.Zone or FaultKind.ZoneKill => $"{victims[0].Node.Zone} ({Names(victims)})",
             FaultKind.Partition => $"{Names(victims)} | {Names(others)}",
             FaultKind.OneWay => $"{Names(victims)} → {Names(others)}",
             FaultKind.Reset => $"{Names(victims)} ↔ {Names(others)}",
@@ -97,9 +99,9 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
         Now = $"{kind.ToString().ToLowerInvariant()} {what}";
         (string Node, string? Error)[] results = await (kind switch
         {
-            FaultKind.Kill or FaultKind.Failover => ScriptAsync(victims, "kill", "start"),
+            FaultKind.Kill or FaultKind.Failover or FaultKind.ZoneKill => ScriptAsync(victims, "kill", "start"),
             FaultKind.Pause => ScriptAsync(victims, "pause", "resume"),
-            FaultKind.Partition => InjectAsync(
+            FaultKind.Partition or FaultKind.Zone => InjectAsync(
                 [.. victims.Select(node => (node, Drop(to: others, from: others))), .. others.Select(node => (node, Drop(to: victims, from: victims)))]),
             FaultKind.OneWay => InjectAsync([.. victims.Select(node => (node, Drop(to: others, from: [])))]),
             FaultKind.Delay => InjectAsync([.. victims.Select(node => (node, Delay(others, _random.Next(20, 400))))]),
@@ -157,6 +159,14 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
     {
         FaultChange change = new() { Reset = [.. peers.Select(peer => peer.Node.Name)] };
         return [(node.Node.Name, await TryAsync(() => client.Faults.ChangeAsync(node.Node.Endpoint, change)))];
+    }
+
+    /// <summary>The nodes of the next zone. The zones take turns, so that even a short run loses each of them.</summary>
+    private (NodeConnection[] Victims, NodeConnection[] Others) NextZone()
+    {
+        IGrouping<string?, NodeConnection>[] zones = [.. nodes.Where(node => node.Node.Zone is not null).GroupBy(node => node.Node.Zone)];
+        NodeConnection[] victims = [.. zones[_lostZones++ % zones.Length]];
+        return (victims, [.. nodes.Except(victims)]);
     }
 
     private async Task<(string Node, string? Error)[]> ScriptAsync(NodeConnection[] victims, string verb, string undo)

@@ -1,7 +1,9 @@
 using RaftStore.Contracts;
+using RaftStore.Kv;
 using RaftStore.Kvctl.Admin;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Terminal;
+using RaftStore.Node.Membership;
 using static RaftStore.Kvctl.Doctor.UnitFormatter;
 
 namespace RaftStore.Kvctl.Doctor;
@@ -53,7 +55,43 @@ internal static class ClusterChecks
                 "Run 3 or 5 voters: see 'Grow' in docs/operations.md.");
         }
 
-        yield return Finding.Ok($"All {view.Rows.Count} members are healthy, and {view.Leader} leads.");
+        string[] replicas = [.. view.Rows.Where(row => row.Member?.ReadReplica == true).Select(row => row.Name!)];
+        yield return Finding.Ok($"All {view.Rows.Count} members are healthy, and {view.Leader} leads."
+            + (replicas.Length == 0 ? "" : $" Read replicas: {string.Join(", ", replicas)}."));
+    }
+
+    public static IEnumerable<Finding> Zones(ClusterDiagnostics diagnostics)
+    {
+        if (diagnostics.View.Cluster is not { } cluster)
+        {
+            yield break;
+        }
+
+        foreach (MemberRow row in diagnostics.View.Rows.Where(row => row is { Member: { } listed, Status: { RulesVersion: > 0 } own }
+            && (listed.Zone, listed.LeaderPriority) != (own.Zone, own.LeaderPriority)))
+        {
+            yield return Finding.Warning($"The cluster has not recorded the --zone and --leader-priority that {row.Name} runs with.",
+                row.Status!.RulesVersion < (int)RulesVersion.V5 ? "They need rules version 5. Upgrade all members, then run kvctl upgrade finalize."
+                    : "The node reports them once it reaches a leader. Run this again.", row.Name);
+        }
+
+        if (cluster.ZoneSummary is not { } summary)
+        {
+            yield return Finding.Ok($"No voter has a --zone.{DescribePriorities(cluster)}");
+        }
+        else if (cluster.Members.Any(member => member is { Role: "voter", Zone: null }))
+        {
+            yield return Finding.Warning(summary, "Restart the voters that have no zone with --zone, one at a time.");
+        }
+        else if (cluster.Zones?.Any(zone => !zone.SurvivesLoss || zone.SurvivesLossNow == false) == true)
+        {
+            yield return Finding.Warning(summary, cluster.Zones.All(zone => zone.SurvivesLoss) ? "Bring the missing voters back, or replace them."
+                : $"{ZoneTolerance.Advice} See docs/zones.md.");
+        }
+        else
+        {
+            yield return Finding.Ok(summary + DescribePriorities(cluster));
+        }
     }
 
     public static IEnumerable<Finding> Agreement(ClusterDiagnostics cluster)
@@ -151,6 +189,11 @@ internal static class ClusterChecks
         }
     }
 
+    private static string DescribePriorities(ClusterStatus cluster) =>
+        cluster.Members.Where(member => member.Role == "voter").GroupBy(member => member.LeaderPriority ?? 0, member => member.Name)
+            .OrderByDescending(same => same.Key).ToArray() is [var highest, _, ..]
+            ? string.Create(CultureInfo.InvariantCulture, $" The highest leader priority is {highest.Key}, on {string.Join(", ", highest)}.") : "";
+
     /// <summary>The newest backup may be two intervals old, because a backup takes time and a leader change may interrupt it.</summary>
     private static Finding BackupAge(NodeDiagnostics[] nodes, DateTime now)
     {
@@ -168,7 +211,7 @@ internal static class ClusterChecks
     /// <summary>Finds the links that are cut although the leader reaches both ends. Such a cut does no harm until the leader fails.</summary>
     private static IEnumerable<Finding> CutLinks(ClusterView view)
     {
-        MemberRow[] healthy = [.. view.Rows.Where(row => row.Member?.Healthy == true)];
+        MemberRow[] healthy = [.. view.Rows.Where(row => row.Member is { Healthy: true, ReadReplica: not true })];
         return healthy.SelectMany((one, i) => healthy.Skip(i + 1).Where(other => Lacks(one, other) || Lacks(other, one)).Select(other => Finding.Warning(
             $"The link between {one.Name} and {other.Name} is cut, so neither of them could lead the other.", CheckPeerNetwork)));
 
@@ -186,6 +229,8 @@ internal static class ClusterChecks
             { Status: null, Member: null } => Finding.Warning(silent, "Start that node, or remove it from the endpoints."),
             { Status: null, Member.Healthy: true } => Finding.Warning(
                 $"{silent} The leader does reach it.", "Check its --advertise and its certificate for clients, and the network from here.", name),
+            { Status: null, Member: { ReadReplica: true } replica } => Finding.Warning(
+                $"The read replica {silent}", $"The voters do not need it. Start it, or run kvctl member remove {replica.Id}.", name),
             { Status: null, Member: { Role: "learner" } learner } => Finding.Error(
                 silent, $"Start it, and read its log. If its data is lost or you do not need it, run kvctl member remove {learner.Id}.", name),
             { Status: null, Member: { } voter } => Finding.Error(
@@ -193,6 +238,8 @@ internal static class ClusterChecks
             { Status.Phase: "quarantined" } => null,
             { Status.Phase: { } phase and not "running" } => Finding.Warning(
                 $"{name} is {phase}{(row.Status.Detail is { Length: > 0 } detail ? $": {detail}" : "")}.", "Wait. If this lasts, read its log.", name),
+            { Member.ReadReplica: true } and ({ Status.Leader: null or "" } or { Member.Healthy: false }) when hasLeader => Finding.Warning(
+                $"The read replica {name} is running, but has no contact with the leader.", CheckPeerNetwork, name),
             { Status.Leader: null or "" } or { Member.Healthy: false } when hasLeader => Finding.Error(
                 $"{name} is running, but has no contact with the leader.", CheckPeerNetwork, name),
             _ when hasLeader && row.LagBehind(view.CommitIndex) is > MaxLag and long lag => Finding.Warning(

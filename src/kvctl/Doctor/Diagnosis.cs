@@ -11,6 +11,7 @@ internal sealed class Diagnosis(ClusterDiagnostics cluster)
     private static readonly (string Name, Func<ClusterDiagnostics, IEnumerable<Finding>> Run)[] Checks =
     [
         ("members", ClusterChecks.Members),
+        ("zones", ClusterChecks.Zones),
         ("agreement", ClusterChecks.Agreement),
         ("versions", ClusterChecks.Versions),
         ("sync", NodeChecks.Sync),

@@ -29,6 +29,11 @@ internal static class ClusterCommand
     {
         var size = new Argument<string?>("SIZE") { Description = "3 (the default) or 5. A cluster of three grows to five.", Arity = ArgumentArity.ZeroOrOne };
         var tls = new Option<bool>("--tls") { Description = "Creates certificates for a new cluster, which then uses only TLS." };
+        var zones = new Option<string?>("--zones")
+        {
+            Description = "Gives the nodes of a new cluster these zones in turn, such as a,b,c. With a=10, the nodes of zone a get the leader priority 10.",
+            HelpName = "ZONE,…",
+        };
         var node = new Argument<string?>("NODE") { Description = "A number (1), a name (n1), or leader.", Arity = ArgumentArity.ZeroOrOne };
         var groups = new Argument<string[]>("GROUP") { Description = "Nodes, separated by commas, such as 1,2." };
         var readReplica = new Option<bool>("--read-replica") { Description = "The node joins as a read replica, and never votes." };
@@ -45,8 +50,8 @@ internal static class ClusterCommand
 
         return new Command("cluster", Help)
         {
-            Verb(new("up", "Starts the nodes that do not run, and waits until all are ready.") { size, tls },
-                (cluster, parsed) => cluster.UpAsync(parsed.GetValue(size), parsed.GetValue(tls))),
+            Verb(new("up", "Starts the nodes that do not run, and waits until all are ready.") { size, tls, zones },
+                (cluster, parsed) => cluster.UpAsync(parsed.GetValue(size), parsed.GetValue(tls), parsed.GetValue(zones))),
             Verb(new("down", "Stops every node. The data stays."), (cluster, _) => cluster.DownAsync()),
             Verb(new("status", "Shows the processes and the members."), (cluster, _) => cluster.StatusAsync()),
             NodeVerb("kill", "Kills a node (SIGKILL), like a crash.", (cluster, number) => cluster.KillAsync(number)),
@@ -80,7 +85,7 @@ internal static class ClusterCommand
         var cluster = new ClusterManager(io, kvctl, cancellationToken);
         try
         {
-            if (parsed.Tokens.FirstOrDefault(token => token is { Type: TokenType.Option, Value: not ("--tls" or "-f" or "--read-replica") })
+            if (parsed.Tokens.FirstOrDefault(token => token is { Type: TokenType.Option, Value: not ("--tls" or "--zones" or "-f" or "--read-replica") })
                 is { } option)
             {
                 throw new ClusterException($"{option.Value} does not apply to a local cluster; see kvctl cluster --help.", ExitCode.Usage);

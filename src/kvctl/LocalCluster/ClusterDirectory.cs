@@ -9,6 +9,7 @@ namespace RaftStore.Kvctl.LocalCluster;
 /// nI/              a node's data; nI.replaced/ while it is being replaced
 /// logs/nI.log
 /// run/formed       the cluster has been bootstrapped
+/// run/zones        the value of --zones, if it was given
 /// run/nI.pid       also nI.removed, nI.replica, nI.joins (it replaces a node) and nI.token (to join with)
 /// tls/             certificates; if it exists, the cluster uses only TLS
 /// </code></remarks>
@@ -35,6 +36,9 @@ internal sealed partial class ClusterDirectory(string root)
 
     public string? CaFile => Directory.Exists(TlsDirectory) ? Path.Combine(TlsDirectory, "ca.crt") : null;
 
+    /// <summary>The value of <c>--zones</c> that the cluster was created with; null for none.</summary>
+    public string? Zones => File.Exists(ZonesFile) ? File.ReadAllText(ZonesFile) : null;
+
     public bool IsBootstrapped => File.Exists(Path.Combine(root, "run", "formed"));
 
     /// <summary>The numbers of the nodes that have not been removed.</summary>
@@ -49,6 +53,11 @@ internal sealed partial class ClusterDirectory(string root)
     public bool IsLeftover => !IsBootstrapped && Nodes.All(node => Find(node) is null)
         && !Enumerable.Range(1, Size).Select(node => Path.Combine(Data(node), "identity.json"))
             .Any(identity => File.Exists(identity) && FormedState().IsMatch(File.ReadAllText(identity)));
+
+    private string ZonesFile => Path.Combine(root, "run", "zones");
+
+    /// <summary>True for a list of ZONE or ZONE=PRIORITY.</summary>
+    public static bool AreZones(string text) => text.Split(',').All(ZoneEntry().IsMatch);
 
     public string Data(int node) => Path.Combine(root, $"n{node}");
 
@@ -89,6 +98,8 @@ internal sealed partial class ClusterDirectory(string root)
 
     public void Save() => File.WriteAllText(ConfigFile, $"{Size} {BasePort} {InitialSize}\n");
 
+    public void SaveZones(string zones) => Touch(ZonesFile, zones);
+
     public void MarkBootstrapped() => Touch(Path.Combine(root, "run", "formed"));
 
     public void Mark(int node, string extension) => Touch(RunFile(node, extension));
@@ -112,7 +123,7 @@ internal sealed partial class ClusterDirectory(string root)
         string[] command =
         [
             .. server, "--name", $"n{node}", "--data", Data(node), "--listen", ClientUrl(node), "--peer-listen", PeerAddress(node),
-            "--enable-fault-injection", .. bootstrap, .. certificates,
+            "--enable-fault-injection", .. bootstrap, .. certificates, .. PlacementFlags(node),
         ];
         return NodeProcess.TryStart(command, Log(node), RunFile(node, "pid"));
     }
@@ -156,14 +167,24 @@ internal sealed partial class ClusterDirectory(string root)
         }
     }
 
-    private static void Touch(string path)
+    private string[] PlacementFlags(int node) => (Zones?.Split(',') is { } zones ? zones[(node - 1) % zones.Length].Split('=') : []) switch
+    {
+        [string zone, string priority] => ["--zone", zone, "--leader-priority", priority],
+        [string zone] => ["--zone", zone],
+        _ => [],
+    };
+
+    private static void Touch(string path, string text = "")
     {
         Directory.CreateDirectory(Path.GetDirectoryName(path)!);
-        File.WriteAllText(path, "");
+        File.WriteAllText(path, text);
     }
 
     [GeneratedRegex(@"^([1-9]) ([0-9]{1,5})(?: ([35]))?\s*$")]
     private static partial Regex ConfigLine();
+
+    [GeneratedRegex(@"^[A-Za-z0-9][A-Za-z0-9._-]{0,62}(=-?[0-9]{1,6})?\z")]
+    private static partial Regex ZoneEntry();
 
     [GeneratedRegex("\"state\": *\"formed\"")]
     private static partial Regex FormedState();

@@ -46,10 +46,11 @@ internal sealed class ClusterManager
 
     private string OtherPorts => $"BASE_PORT={_cluster.BasePort + 200}";
 
-    public async Task UpAsync(string? size, bool useTls)
+    public async Task UpAsync(string? size, bool useTls, string? zones)
     {
         int? wanted = size switch { null => null, "3" => 3, "5" => 5, _ => throw Refusal($"A cluster has 3 or 5 nodes, not '{size}'.") };
         bool isNew = !TryLoad(discardLeftover: true);
+        CheckZones(zones, isNew);
         if (isNew)
         {
             Plan(wanted ?? 3);
@@ -67,7 +68,7 @@ internal sealed class ClusterManager
         await RequireFreePortsAsync(_cluster.Nodes);
         if (isNew)
         {
-            await CreateAsync(useTls);
+            await CreateAsync(useTls, zones);
         }
 
         _started = [];
@@ -79,6 +80,7 @@ internal sealed class ClusterManager
             await AddNodeAsync(isReadReplica: false);
         }
 
+        await WaitForZonesAsync();
         _started = null;
         await KvctlAsync(["status"]);
         if (_cluster.BasePort != ClusterDirectory.DefaultBasePort || _cluster.CaFile is not null)
@@ -361,6 +363,31 @@ internal sealed class ClusterManager
         return true;
     }
 
+    private void CheckZones(string? zones, bool isNew)
+    {
+        if (zones is not null && !ClusterDirectory.AreZones(zones))
+        {
+            throw Refusal($"--zones '{zones}' is not a list of ZONE or ZONE=PRIORITY, such as a=10,b,c.");
+        }
+
+        if (zones is not null && !isNew && zones != _cluster.Zones)
+        {
+            throw Refusal($"{_cluster.Root} holds a cluster with {(_cluster.Zones is null ? "no" : "other")} zones. To delete it and its data:  {_self} wipe");
+        }
+    }
+
+    /// <summary>Waits until the nodes have published their zones, which they do just after the first election.</summary>
+    private async Task WaitForZonesAsync()
+    {
+        for (var waited = Stopwatch.StartNew(); _cluster.Zones is not null && waited.Elapsed < ReadyTimeout; await Task.Delay(PollInterval, _cancellation))
+        {
+            if (await ListMembersAsync() is [_, ..] members && members.All(member => member.TryGetProperty("zone", out _)))
+            {
+                return;
+            }
+        }
+    }
+
     /// <summary>Checks the settings of a new cluster. Writes nothing.</summary>
     private void Plan(int size)
     {
@@ -383,7 +410,7 @@ internal sealed class ClusterManager
         (_cluster.Size, _cluster.InitialSize, _cluster.BasePort) = (size, size, port);
     }
 
-    private async Task CreateAsync(bool useTls)
+    private async Task CreateAsync(bool useTls, string? zones)
     {
         try
         {
@@ -395,6 +422,10 @@ internal sealed class ClusterManager
             }
 
             _cluster.Save();
+            if (zones is not null)
+            {
+                _cluster.SaveZones(zones);
+            }
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
@@ -639,13 +670,13 @@ internal sealed class ClusterManager
         await WaitUntilReadyAsync(node);
     }
 
-    private async Task<bool> IsHealthyVoterAsync(int node)
-    {
-        using JsonDocument? list = await QueryAsync(["member", "list", "-o", "json"], TextWriter.Null) is { } json ? JsonDocument.Parse(json) : null;
-        return list is not null && list.RootElement.GetProperty("members").EnumerateArray().Any(member =>
-            member.GetProperty("name").ValueEquals($"n{node}") && member.GetProperty("role").ValueEquals("voter")
-            && member.TryGetProperty("healthy", out JsonElement healthy) && healthy.ValueKind == JsonValueKind.True);
-    }
+    private async Task<bool> IsHealthyVoterAsync(int node) => (await ListMembersAsync()).Any(member =>
+        member.GetProperty("name").ValueEquals($"n{node}") && member.GetProperty("role").ValueEquals("voter")
+        && member.TryGetProperty("healthy", out JsonElement healthy) && healthy.ValueKind == JsonValueKind.True);
+
+    /// <summary>The entries of <c>kvctl member list</c>; empty if that command fails.</summary>
+    private async Task<JsonElement[]> ListMembersAsync() => await QueryAsync(["member", "list", "-o", "json"], TextWriter.Null) is { } json
+        ? [.. JsonElement.Parse(json).GetProperty("members").EnumerateArray()] : [];
 
     /// <summary>Runs another kvctl command as the last step, and propagates its exit code.</summary>
     private async Task ForwardAsync(params string[] args)

@@ -25,6 +25,35 @@ public sealed class MemberCommandTests
     }
 
     [Theory]
+    [InlineData("member list")]
+    [InlineData("status")]
+    public async Task List_MembersWithPlacement_ShowsItAndTheSummary(string command)
+    {
+        const string Placed = """
+            {"leader":"n1","zones":[{"name":"eu","voters":1,"survivesLoss":false}],"zoneSummary":"Not eu.","members":[
+             {"id":"1","name":"n1","role":"voter","healthy":true,"zone":"eu","leaderPriority":7},
+             {"id":"2","name":"n2","role":"learner","healthy":true,"caughtUp":true,"zone":"us","readReplica":true}]}
+            """;
+        const string Status = """{"id":"1","name":"n1","role":"leader","leader":"n1"}""";
+        using var server = new ScriptedServer(request => Reply.Json(200, request.Target == "/v1/status" ? Status : Placed));
+
+        Assert.Matches(
+            @"(?s)role +zone +priority .*leader +eu +7 .*read replica +us +0 .*\nNot eu\.\n", (await Shell.RunAsync(server, command.Split(' '))).Text);
+        Assert.Matches("\"survivesLoss\":false.*\"leaderPriority\":7.*\"readReplica\":true",
+            (await Shell.RunAsync(server, [.. command.Split(' '), "-o", "json"])).Text);
+    }
+
+    [Fact]
+    public async Task Remove_ResponseWithAWarning_SucceedsAndPrintsIt()
+    {
+        using var server = new ScriptedServer(_ => Reply.Json(200, """{"id":"2","warning":"Zone a is needed."}"""));
+
+        Shell.Ran ran = await Shell.RunAsync(server, "member", "remove", "n2");
+
+        Assert.Equal((0, "n2 was removed\n", "kvctl: warning: Zone a is needed.\n"), (ran.Code, ran.Text, ran.Error));
+    }
+
+    [Theory]
     [InlineData("a b", 0, "5 4 3")]
     [InlineData("a b c d e f", 0, "")]
     [InlineData("a b e", 3, "")]

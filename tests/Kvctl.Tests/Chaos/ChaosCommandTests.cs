@@ -27,6 +27,14 @@ public sealed class ChaosCommandTests : IDisposable
     }
 
     [Fact]
+    public async Task Zone_TwoNodes_AreCutOffTogether()
+    {
+        Assert.Equal(2, (await RunAsync("zone", "typo")).Code);
+        Assert.Equal("zone z1 (n1, n3) is cut from all others\n", (await RunAsync("zone", "z1")).Text);
+        Assert.Equal("""{"to":["n1","n3"],"from":["n1","n3"],"drop":true,"delayMs":0}""", Asked(2));
+    }
+
+    [Fact]
     public async Task Partition_NodeInNoGroup_ReachesBoth()
     {
         Shell.Ran ran = await RunAsync("partition", "1", "2");
@@ -220,5 +228,5 @@ public sealed class ChaosCommandTests : IDisposable
     });
 
     private string Member(int number)
-        => $$"""{"id":"{{number}}","name":"n{{number}}","role":"voter","client":"{{_nodes[number - 1].Endpoint.GetLeftPart(UriPartial.Authority)}}"}""";
+        => $$"""{"id":"{{number}}","name":"n{{number}}","role":"voter","zone":"z{{number % 2}}","client":"{{_nodes[number - 1].Endpoint}}"}""";
 }

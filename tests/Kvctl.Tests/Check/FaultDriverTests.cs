@@ -46,6 +46,19 @@ public sealed class FaultDriverTests : IDisposable
     }
 
     [Fact]
+    public async Task Run_Zone_CutsOffAllOfItsNodes()
+    {
+        using CancellationTokenSource stop = new();
+        using ScriptedServer node = new(request => request.Method == "POST" ? StopAnd(stop, Reply.Json(200, NoFaults)) : Reply.Json(200, NoFaults));
+        using ScriptedServer second = new(_ => Reply.Json(200, NoFaults));
+        using ScriptedServer third = new(_ => Reply.Json(200, NoFaults));
+        using FaultDriver driver = await RunAsync(FaultKind.Zone, [node.Endpoint, second.Endpoint, third.Endpoint], stop);
+
+        Assert.Equal("z0 (n1, n3)", Assert.Single(driver.Spans).What);
+        Assert.Contains("\"to\":[\"n2\"]", System.Text.Encoding.UTF8.GetString(third.Requests[0].Body), StringComparison.Ordinal);
+    }
+
+    [Fact]
     public async Task Run_ScriptFailsLater_CountsOnlyRealFaults()
     {
         await File.WriteAllTextAsync(_script, """[[ $1 == resume ]] && exit 0; [[ -e $0.done ]] && { echo "out of order" >&2; exit 1; }; touch "$0.done" """);
@@ -96,7 +109,7 @@ public sealed class FaultDriverTests : IDisposable
             ScriptPath = _script
         };
         NodeConnection[] nodes = [.. endpoints.Select(
-            (endpoint, i) => new NodeConnection(new CheckNode($"n{i + 1}", endpoint), clock, options.RequestTimeout))];
+            (endpoint, i) => new NodeConnection(new CheckNode($"n{i + 1}", endpoint, Zone: $"z{i % 2}"), clock, options.RequestTimeout))];
         using RaftStoreClient client = new(new RaftStoreClientOptions { Endpoints = endpoints, DiscoverMembers = false, UnreachableRounds = 4 });
         FaultDriver driver = new(options, nodes, client, clock, log ?? TextWriter.Null);
         await driver.RunAsync(stop.Token).WaitAsync(TimeSpan.FromMinutes(3));

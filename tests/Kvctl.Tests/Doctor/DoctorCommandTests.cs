@@ -21,6 +21,9 @@ public sealed class DoctorCommandTests : IDisposable
         ["warning members: The link between n2 and n3 is cut"] = Second(status => status with { DisconnectedPeers = ["n3"] }),
         ["warning members: n2 does not respond: a different node is at"] = Second(status => status with { ClusterId = "000000000000000d" }),
         ["warning members: A cluster of 2 voters survives 0"] = cluster => cluster.Listed = one => one.Id == "3" ? one with { Role = "learner" } : one,
+        ["warning zones: The cluster has not recorded the --zone"] = Second(status => status with { Zone = "b" }),
+        ["warning zones: Not a."] = Zones("Not a.", new ZoneStatus("a", 3, SurvivesLoss: false)),
+        ["warning zones: Not now."] = Zones("Not now.", new ZoneStatus("a", 1, SurvivesLoss: true, SurvivesLossNow: false)),
         ["error agreement: n2 is quarantined"] = Second(status => status with { Phase = "quarantined" }),
         ["error agreement: The states differ at applied index 50000: n1, n3 against n2"] = Second(status => status with { StateHash = new(50_000, "bb") }),
         ["warning agreement: The heartbeat intervals and election timeouts differ"] = Second(status => status with { Timeouts = new(500, 5000) }),
@@ -69,7 +72,7 @@ public sealed class DoctorCommandTests : IDisposable
         Shell.Ran ran = await _cluster.RunAsync("doctor", "--strict");
 
         Assert.True(ran.Code == 0, ran.Text);
-        Assert.Equal(["members", "agreement", "versions", "sync", "clock", "limits", "memory", "certificates", "backups"],
+        Assert.Equal(["members", "zones", "agreement", "versions", "sync", "clock", "limits", "memory", "certificates", "backups"],
             ran.Text.Split('\n').Where(line => line.StartsWith("ok ", StringComparison.Ordinal)).Select(line => line[2..].TrimStart().Split(' ')[0]));
         Assert.All(_cluster.Requests, request => Assert.Equal("GET", request.Method));
     }
@@ -145,6 +148,13 @@ public sealed class DoctorCommandTests : IDisposable
         Assert.All(found, finding => Assert.NotEmpty(finding.GetProperty("advice").GetString()!));
         return [.. found.Select(finding => $"{finding.GetProperty("severity")} {finding.GetProperty("check")}: {finding.GetProperty("message")}")];
     }
+
+    private static Action<FakeCluster> Zones(string summary, ZoneStatus zone) => cluster =>
+    {
+        cluster.Every = status => status with { Zone = zone.Name };
+        cluster.Listed = member => member with { Zone = zone.Name };
+        cluster.Whole = whole => whole with { Zones = [zone], ZoneSummary = summary };
+    };
 
     private static Action<FakeCluster> Second(Func<NodeStatus, NodeStatus> change) => cluster => cluster.Second = change;
 

@@ -20,6 +20,9 @@ internal sealed class FakeCluster : IDisposable
     /// <summary>Changes an entry of the member list.</summary>
     public Func<ClusterMember, ClusterMember> Listed { get; set; } = member => member;
 
+    /// <summary>Changes the response to <c>/v1/cluster</c>.</summary>
+    public Func<ClusterStatus, ClusterStatus> Whole { get; set; } = cluster => cluster;
+
     /// <summary>The response to <c>/v1/backups</c>, by the member's number.</summary>
     public Func<int, Reply> Backups { get; set; } = _ => BackupsOf(TimeSpan.FromMinutes(10));
 
@@ -45,7 +48,7 @@ internal sealed class FakeCluster : IDisposable
     private Reply Respond(int number, string target) => target.Split('?')[0] switch
     {
         "/v1/status" => Reply.Json(200, JsonSerializer.Serialize(StatusOf(number), ApiJson.Default.NodeStatus)[..^1] + UnknownFields + "}"),
-        "/v1/cluster" => Reply.Json(200, JsonSerializer.Serialize(Members(), ApiJson.Default.ClusterStatus)),
+        "/v1/cluster" => Reply.Json(200, JsonSerializer.Serialize(Whole(Members()), ApiJson.Default.ClusterStatus)),
         "/v1/backups" => Backups(number),
         "/v1/quotas" => Reply.Json(200, JsonSerializer.Serialize(new PrefixQuotaList(7, [Quota]), ApiJson.Default.PrefixQuotaList)),
         "/metrics" => Reply.Json(200, $"raftstore_formed 1\nraftstore_prefix_quota_used_bytes{{prefix=\"{Quota.Prefix}\"}} 89\n"),

@@ -12,6 +12,24 @@ public sealed class ConfigurationCodecTests
         [new Member(Driver.Node(3), "ü", "h:3", "u") { Instance = 0x1122334455667788, AutoPromote = true, Replaces = Driver.Node(1) }],
         Driver.Node(7));
 
+    private static readonly Configuration Placed = new(
+        [new Member(Driver.Node(1), "a", "", "") { Zone = "z", LeaderPriority = -2 }],
+        [],
+        [new Member(Driver.Node(2), "b", "", "") { IsReadReplica = true }],
+        Driver.Node(3));
+
+    [Fact]
+    public void Encode_MembersWithPlacement_ReturnsGoldenBytesOfFormat2()
+    {
+        byte[] bytes = ConfigurationCodec.Encode(Placed);
+
+        Assert.Equal(
+            "0200020003000000" + "01000000" + "01" + "00000000" + "0000000000000000" + "010061" + "0000" + "0000" + "FEFFFFFF" + "01007A"
+            + "02000000" + "08" + "00000000" + "0000000000000000" + "010062" + "0000" + "0000" + "00000000" + "0000",
+            Convert.ToHexString(bytes));
+        Assert.Equal<Member>(Placed.Members, ConfigurationCodec.TryDecode(bytes)!.Members);
+    }
+
     [Fact]
     public void Encode_KnownConfiguration_ReturnsGoldenBytes()
         => Assert.Equal(
@@ -19,10 +37,12 @@ public sealed class ConfigurationCodecTests
             + "03000000" + "04" + "01000000" + "8877665544332211" + "0200C3BC" + "0300683A33" + "010075",
             Convert.ToHexString(ConfigurationCodec.Encode(Sample)));
 
-    [Fact]
-    public void TryDecode_CutOrTooLong_ReturnsNull()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void TryDecode_CutOrTooLong_ReturnsNull(bool hasPlacement)
     {
-        byte[] bytes = ConfigurationCodec.Encode(Sample);
+        byte[] bytes = ConfigurationCodec.Encode(hasPlacement ? Placed : Sample);
         for (int length = 0; length < bytes.Length; length++)
         {
             Assert.Null(ConfigurationCodec.TryDecode(bytes.AsSpan(0, length)));
@@ -31,10 +51,12 @@ public sealed class ConfigurationCodecTests
         Assert.Null(ConfigurationCodec.TryDecode([.. bytes, 0]));
     }
 
-    [Fact]
-    public void TryDecode_AnyByteChanged_ReturnsNullOrValidConfiguration()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void TryDecode_AnyByteChanged_ReturnsNullOrValidConfiguration(bool hasPlacement)
     {
-        byte[] bytes = ConfigurationCodec.Encode(Sample);
+        byte[] bytes = ConfigurationCodec.Encode(hasPlacement ? Placed : Sample);
         for (int place = 0; place < bytes.Length; place++)
         {
             for (int value = 0; value < 256; value++)

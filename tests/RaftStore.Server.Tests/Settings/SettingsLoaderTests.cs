@@ -215,6 +215,9 @@ public sealed class SettingsLoaderTests : IDisposable
     [InlineData("--name n1 --join http://x:1 --cluster n1=127.0.0.1:7501", "contradict each other")]
     [InlineData("--discover dns://x:1", "--name is missing")]
     [InlineData("--rejoin", "--rejoin needs --join or --discover")]
+    [InlineData("--zone eu/1", "--zone 'eu/1' is not a zone's name")]
+    [InlineData("--leader-priority high", "--leader-priority 'high' must be a whole number")]
+    [InlineData("--read-replica", "--read-replica joins a running cluster")]
     [InlineData("--bootstrap-expect 3", "--bootstrap-expect needs --discover")]
     [InlineData("--name a --discover dns://x:1 --bootstrap-expect 0", "--bootstrap-expect '0' must be a whole number from 1 to 15")]
     [InlineData("--name a --discover dns://x:1 --bootstrap-expect 16", "from 1 to 15")]
@@ -265,6 +268,16 @@ public sealed class SettingsLoaderTests : IDisposable
 
         Assert.Contains(named, message, StringComparison.Ordinal);
         Assert.DoesNotContain('\n', message);
+    }
+
+    [Fact]
+    public void Load_Placement_ComesFromFlagsOrVariables()
+    {
+        ServerSettings settings = Load(["--leader-priority", "-5"], new() { ["RAFTSTORE_ZONE"] = "eu-1a" }, Missing);
+
+        Assert.Equal(("eu-1a", -5), (settings.Zone, settings.LeaderPriority));
+        Assert.Equal("", Load([], new() { ["RAFTSTORE_ZONE"] = "" }, Missing).Zone);
+        Assert.Equal("", Load("--zone=", "--name", "n1").Zone);
     }
 
     [Fact]

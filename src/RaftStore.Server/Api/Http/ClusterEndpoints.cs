@@ -2,6 +2,8 @@ using RaftStore.Cluster.Hosting;
 using RaftStore.Contracts;
 using RaftStore.Kv;
 using RaftStore.Node;
+using RaftStore.Node.Membership;
+using RaftStore.Raft.Membership;
 using RaftStore.Server.Connections;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Backup;
@@ -28,10 +30,18 @@ internal sealed class ClusterEndpoints(
 
         ClusterView view = await host.DescribeClusterAsync();
         string? leader = view.Members.FirstOrDefault(member => !view.Leader.IsNone && member.Member.Id == view.Leader)?.Member.Name;
+        ZoneTolerance zones = new(Voters(member => !member.IsOutgoing), Voters(member => !member.IsIncoming));
+        HashSet<NodeId> healthy = [.. view.Members.Where(member => IsHealthy(view, member)).Select(member => member.Member.Id)];
+        Func<NodeId, bool>? isUp = view.FromLeader ? healthy.Contains : null;
         return common.WriteJson(context.Response, new ClusterStatus(host.Cluster.ToString(), leader, view.Term, view.CommitIndex)
         {
             Members = [.. view.Members.Select(member => Describe(view, member))],
+            Zones = zones.Zones.Count == 0 ? null : [.. zones.Zones.Select(zone =>
+                new ZoneStatus(zone, zones.VotersIn(zone), zones.Survives(zone), isUp is null ? null : zones.Survives(zone, isUp)))],
+            ZoneSummary = zones.Describe(isUp),
         });
+
+        Member[] Voters(Func<ClusterMemberView, bool> isIncluded) => [.. view.Members.Where(one => one.IsVoter && isIncluded(one)).Select(one => one.Member)];
     }
 
     /// <summary>Handles <c>GET /v1/status</c>: the status of this node.</summary>
@@ -157,6 +167,8 @@ internal sealed class ClusterEndpoints(
             StateHash = hash is { } recorded ? new(recorded.Index, recorded.Hash) : null,
             Time = DateTime.UtcNow,
             Connections = new(connections.Limiter.Count, connections.Limiter.Limit, connections.LimitedBy),
+            Zone = settings.Zone.Length == 0 ? null : settings.Zone,
+            LeaderPriority = settings.LeaderPriority == 0 ? null : settings.LeaderPriority,
             Timeouts = new(settings.HeartbeatMs, settings.MinElectionTimeoutMs),
         };
     }

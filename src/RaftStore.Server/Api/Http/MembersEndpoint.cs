@@ -119,5 +119,6 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
     }
 
     private Problem? Respond(HttpContext context, MemberOutcome outcome) =>
-        outcome.Problem ?? common.WriteJson(context.Response, MembersJson.From(host.Cluster, outcome.Members, outcome.Outcome.Member));
+        outcome.Problem
+        ?? common.WriteJson(context.Response, MembersJson.From(host.Cluster, outcome.Members, outcome.Outcome.Member) with { Warning = outcome.Warning });
 }

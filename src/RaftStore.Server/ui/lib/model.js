@@ -16,9 +16,13 @@ export function describeCluster(monitor) {
   const leader = members.find(member => member.role === 'leader');
   const events = mergeEvents(members);
   const election = leader && events.find(event => event.kind === 'leader-elected' && event.term === cluster.term);
-  const links = members.flatMap((a, i) => members.slice(i + 1).map(b => ({ a, b, state: linkState(a, b, leader) })));
+
+  // A read replica needs only its link to the leader.
+  const links = members.flatMap((a, i) => members.slice(i + 1).map(b => ({ a, b, state: linkState(a, b, leader) })))
+    .filter(({ a, b }) => !(a.readReplica || b.readReplica) || a === leader || b === leader);
   const self = members.find(member => member.id === monitor.self.id);
-  return { members, leader, election, events, links, self, term: cluster.term, alarms: findAlarms(members, leader, links, monitor) };
+  const { term, zones, zoneSummary } = cluster;
+  return { members, leader, election, events, links, self, term, zones, zoneSummary, alarms: findAlarms(members, leader, links, monitor) };
 }
 
 function describeMember(member, { cluster, earlierCommitIndex }, hasLeader) {
@@ -26,7 +30,8 @@ function describeMember(member, { cluster, earlierCommitIndex }, hasLeader) {
   const isHidden = error?.status === 401 || error?.status === 403;
   const isVoter = member.role === 'voter';
   const ownRole = status?.role === 'leader' ? 'old leader' : status?.role;
-  const role = !isVoter ? 'learner' : healthy ? (member.name === cluster.leader ? 'leader' : 'follower') : ownRole ?? 'voter';
+  const role = member.readReplica ? 'read replica' : !isVoter ? 'learner'
+    : healthy ? (member.name === cluster.leader ? 'leader' : 'follower') : ownRole ?? 'voter';
 
   // Under load, a member always lacks the newest few entries. It lags only if it lacks entries that were committed a second ago.
   const position = member.lastContactMs == null ? status?.appliedIndex : Math.min(member.matchIndex, member.appliedIndex);
@@ -70,11 +75,11 @@ function findAlarms(members, leader, links, { self, backups }) {
   raise(!leader, 'bad', title, `Writes fail until ${Math.floor(voters.length / 2) + 1} of the ${voters.length} voters can reach each other.`);
   raise(self.quota?.readOnly, 'bad', 'The store is read-only', 'The setting readOnly refuses every put.');
   raise(self.quota?.alarm && !self.quota.readOnly, 'bad', 'The store is nearly full', `Delete keys, or raise the quota of ${size(self.quota?.limitBytes)}.`);
-  for (const { name, status, health, lag, lastContactMs, hasLogSpace, hasMemory, error } of members) {
+  for (const { name, status, health, lag, lastContactMs, hasLogSpace, hasMemory, error, readReplica } of members) {
     const silence = lastContactMs == null ? 'The leader has never heard from it.' : `The leader last heard from it ${duration(lastContactMs)} ago.`;
-    raise(health === 'unreachable' && (leader || error), 'bad', `${name} is unreachable`,
+    raise(health === 'unreachable' && (leader || error), readReplica ? 'warn' : 'bad', `${name} is unreachable`,
       leader ? `${silence} Check its process and the network.` : error?.message);
-    raise(health === 'cut off', 'bad', `${name} is cut off`, `${silence} Its process runs, so check the network.`);
+    raise(health === 'cut off', readReplica ? 'warn' : 'bad', `${name} is cut off`, `${silence} Its process runs, so check the network.`);
     raise(health === 'lagging', 'warn', `${name} lags by ${count(lag, 'entry', 'entries')}`, 'Check its disk and its network.');
     raise(health === 'quarantined', 'bad', `${name} is quarantined`, `Its state differs from the others'. Run: kvctl member repair ${name}`);
     raise((status?.hasLogSpace ?? hasLogSpace) === false, 'bad', `The disk of ${name} is full`, 'Free some space, or enlarge the disk.');

@@ -12,6 +12,7 @@ export const Overview = props => html`
   </div>
   <div class="grid wide-left"><${Topology} ...${props} /><${Timeline} ...${props} /></div>
   <${Alarms} alarms=${props.model.alarms} />
+  <${Zones} ...${props.model} />
   <${Members} ...${props.model} />
   <div class="grid three">
     <${LargestPrefixes} ...${props} limit=${3} /><${Plot} name="requests" ...${props} /><${Plot} name="latency" ...${props} />
@@ -58,12 +59,37 @@ const Store = ({ keys, quota, revision }) => quota?.usedBytes == null
       <span class="bar"><i style=${{ width: `${Math.min(100, 100 * quota.usedBytes / quota.limitBytes)}%` }} /></span>
     <//>`;
 
+const Zones = ({ zones, zoneSummary, members }) => zones && html`
+  <${Card} title="Zones">
+    <p>${zoneSummary}</p>
+    <${Table} columns=${['Zone', 'Members', '#Voters', 'If it is lost']}
+      rows=${zones.map(zone => [
+        zone.name,
+        members.filter(member => member.zone === zone.name).map(member => member.name).join(', '),
+        number(zone.voters),
+        html`<${ZoneLoss} ...${zone} />`,
+      ])} />
+  <//>`;
+
+function ZoneLoss({ survivesLoss, survivesLossNow }) {
+  if (!survivesLoss) return html`<${Badge} tone="bad">writes stop<//>`;
+  if (survivesLossNow === false) return html`<${Badge} tone="warn">writes stop while other voters are down<//>`;
+  return html`<${Badge} tone="good">a quorum remains<//>`;
+}
+
+/** The cells of the columns Zone and Priority. A column appears only if some member has a value. */
+const placement = (members, zone, priority) =>
+  [...members.some(member => member.zone) ? [zone] : [], ...members.some(member => member.leaderPriority) ? [priority] : []];
+
 const Members = ({ members, self }) => html`
   <${Card} title="Members">
-    <${Table} columns=${['Name', 'Role', 'Health', '#Lag', '#Applied', '#Sync p99', '#Memory', '#Uptime', 'Version', 'Address']}
+    <${Table}
+      columns=${['Name', 'Role', ...placement(members, 'Zone', '#Priority'),
+        'Health', '#Lag', '#Applied', '#Sync p99', '#Memory', '#Uptime', 'Version', 'Address']}
       rows=${members.map(({ status, ...member }) => [
         html`<${MemberName} ...${member} />${member.id === self?.id && html` <span class="muted">this node</span>`}`,
         member.role,
+        ...placement(members, member.zone ?? '–', number(member.leaderPriority ?? 0)),
         html`<${Badge} tone=${member.tone}>${member.health}<//>
           ${member.snapshot && ` receives a snapshot: ${Math.floor(100 * member.snapshot.heldBytes / member.snapshot.bytes)}%`}`,
         number(member.lag),

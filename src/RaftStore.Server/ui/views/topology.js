@@ -58,7 +58,9 @@ const Link = ({ a, b, state, from, to }) => html`
     ${state === 'cut' && html`<g transform="translate(${(from.x + to.x) / 2} ${(from.y + to.y) / 2})"><circle r="10" /><path d="M-4-4l8 8m0-8l-8 8" /></g>`}
   </g>`;
 
-function Node({ member: { id, name, role, health, tone, lag }, place, isSelected, onToggle }) {
+const shorten = (text, length) => text.length > length ? `${text.slice(0, length - 7)}…${text.slice(-6)}` : text;
+
+function Node({ member: { id, name, role, zone, health, tone, lag }, place, isSelected, onToggle }) {
   const state = health === 'healthy' || !lag ? health : `${count(lag, 'entry', 'entries')} behind`;
   const onKeyDown = event => {
     if (event.key !== ' ' && event.key !== 'Enter') return;
@@ -72,8 +74,8 @@ function Node({ member: { id, name, role, health, tone, lag }, place, isSelected
       <title>${name}</title>
       <rect width="160" height="70" rx="12" />
       <circle cx="18" cy="19" r="5" fill=${colorOf(id)} />
-      <text class="name" x="30" y="24">${name.length > 13 ? `${name.slice(0, 6)}…${name.slice(-6)}` : name}</text>
-      <text class="role" x="13" y="42">${role}</text>
+      <text class="name" x="30" y="24">${shorten(name, 13)}</text>
+      <text class="role" x="13" y="42">${zone ? shorten(`${role} · ${zone}`, 23) : role}</text>
       <text class="state" x="13" y="59">${state}</text>
       ${role === 'leader' && html`<path class="crown" d="M130 25l-2-11 6 4 4-7 4 7 6-4-2 11z" />`}
     </g>`;

@@ -1,0 +1,68 @@
+namespace RaftStore.Client;
+
+/// <summary>Chooses the nodes for reads of keys: the read replicas of the client's zone, then the voters of that zone. A client without a zone sends only its
+/// watches there, and only to read replicas without a zone.</summary>
+/// <remarks><see cref="SetMembers"/> and <see cref="Reassess"/> are called by one thread at a time; the other methods are thread-safe.</remarks>
+internal sealed class NearbyNodes(ClientContext context)
+{
+    /// <summary>A watch moves to a nearer node only after both have been stable for this long. So a node that keeps failing or refusing costs little.</summary>
+    private static readonly TimeSpan ReturnDelay = TimeSpan.FromSeconds(5);
+
+    private ClusterMember[] _members = [];
+    private NodeEndpoint[] _replicas = [];
+    private NodeEndpoint[] _voters = [];
+    private TimeSpan _changedAt;
+    private uint _turn;
+
+    /// <summary>Takes the cluster's members. Ordinary learners are left out, because they are usually catching up.</summary>
+    /// <returns>Whether other members are nearby than before.</returns>
+    public bool SetMembers(IEnumerable<ClusterMember> members)
+    {
+        string? zone = context.Options.Zone;
+        ClusterMember[] before = _members;
+        _members = [.. members.Where(member => member.Zone == zone && (member.ReadReplica == true || (member.Role == "voter" && zone is not null)))];
+        return !_members.Select(member => member.Id).SequenceEqual(before.Select(member => member.Id));
+    }
+
+    /// <summary>Finds the healthy endpoint of each nearby member, by the name in its responses. So any address of the member will do.</summary>
+    public void Reassess(NodeEndpoint[] all)
+    {
+        (NodeEndpoint[] replicas, NodeEndpoint[] voters) = (Find(member => member.ReadReplica == true), Find(member => member.ReadReplica != true));
+        if (!replicas.SequenceEqual(_replicas) || !voters.SequenceEqual(_voters))
+        {
+            (_changedAt, _replicas, _voters) = (context.Now, replicas, voters);
+        }
+
+        // A load balancer has the name of whichever node responded last, so prefer the advertised address, which comes later.
+        NodeEndpoint[] Find(Func<ClusterMember, bool> isWanted) =>
+            [.. _members.Where(isWanted).Select(member => all.LastOrDefault(node => node.IsHealthy && node.Report.Name == member.Name)).OfType<NodeEndpoint>()];
+    }
+
+    /// <summary>The nearby node whose turn it is; null if there is none for this request.</summary>
+    /// <param name="avoided">A node that has just failed this request; null for none.</param>
+    public NodeEndpoint? Take(ApiRequest request, NodeEndpoint? avoided) =>
+        request.IsKeyRead && (context.Options.Zone is not null || request.Stream == StreamKind.Watch)
+            ? Take(_replicas, avoided) ?? Take(_voters, avoided) : null;
+
+    /// <summary>Whether a watch that began on this node at that time should move to a nearer node.</summary>
+    public bool HasBetter(NodeEndpoint node, TimeSpan startedAt)
+    {
+        NodeEndpoint[] best = _replicas is { Length: > 0 } replicas ? replicas : _voters;
+        return best.Length > 0 && Array.IndexOf(best, node) < 0 && context.Now - ClientContext.Max(startedAt, _changedAt) >= ReturnDelay;
+    }
+
+    private NodeEndpoint? Take(NodeEndpoint[] nodes, NodeEndpoint? avoided)
+    {
+        uint turn = nodes.Length > 1 ? Interlocked.Increment(ref _turn) % (uint)nodes.Length : 0;
+        for (int i = 0; i < nodes.Length; i++)
+        {
+            NodeEndpoint node = nodes[(turn + i) % nodes.Length];
+            if (node != avoided && context.Now >= node.AvoidedUntil)
+            {
+                return node;
+            }
+        }
+
+        return null;
+    }
+}

@@ -1,0 +1,64 @@
+using RaftStore.Kv;
+using RaftStore.Kv.Commands;
+using RaftStore.Node.Tests.Harness;
+using RaftStore.Raft;
+using RaftStore.Raft.Membership;
+
+namespace RaftStore.Node.Tests.Membership;
+
+public sealed class PlacementPublisherTests
+{
+    [Fact]
+    public void Start_WithoutPlacement_WritesNoConfiguration()
+    {
+        TestCluster cluster = new(3);
+        cluster.RunUntilLeader();
+        cluster.Run(3000);
+
+        Assert.Equal(0, cluster.Leader.Replica.Core.ConfigurationIndex);
+    }
+
+    [Fact]
+    public void Restart_WithOtherFlags_ReplacesAndRemovesThePlacement()
+    {
+        (string Zone, int Priority) flags = ("a", -1);
+        TestCluster cluster = new(3, options => options.Raft.Id.Value == 2 ? options with { Zone = flags.Zone, LeaderPriority = flags.Priority } : options);
+        foreach ((string, int) next in new[] { ("a", -1), ("b", -1), ("b", -2), ("", 0) })
+        {
+            flags = next;
+            cluster[2].Kill();
+            cluster[2].Start();
+
+            cluster.RunUntil(() => cluster[1].Status.AppliedConfiguration.Members[1] is var listed && (listed.Zone, listed.LeaderPriority) == next, $"{next}");
+        }
+
+        Assert.Equal(1, ConfigurationCodec.Encode(cluster[1].Status.AppliedConfiguration)[0]);
+    }
+
+    [Fact]
+    public void Upgrade_Finalized_PublishesOnlyThen()
+    {
+        TestCluster cluster = new(3, options => options with { Zone = "a", BootstrapRulesVersion = RulesVersion.V4 });
+        TestNode leader = cluster.RunUntilLeader();
+        MemberUpdate early = new(leader.Id, null, null, null) { Zone = "a" };
+
+        Assert.Equal(AdminResult.TimedOut, cluster.Await(leader.Replica.ChangeMembershipAsync(early, cluster.NowMs + 3000)).Result);
+        Assert.Equal(0, leader.Replica.Core.ConfigurationIndex);
+
+        cluster.Await(leader.Replica.WriteAsync(new UpgradeRulesCommand(RulesVersion.V5).Encode(), cluster.NowMs + 3000));
+        cluster.RunUntil(() => leader.Status.AppliedConfiguration.Members.All(member => member.Zone == "a"), "all zones");
+    }
+
+    [Fact]
+    public void Change_WhileEveryNodePublishes_Succeeds()
+    {
+        TestCluster cluster = new(7, options => options with { Zone = "a" });
+        cluster.CreepUntil(() => cluster.LeaderOrNull is { } leader && leader.Replica.Core.ConfigurationIndex > 0);
+        LearnerAddition added = new("n9", "h:9", "", AutoPromote: true, NodeId.None, Instance: 0) { Zone = "b", LeaderPriority = -3, IsReadReplica = true };
+
+        AdminOutcome outcome = cluster.Await(cluster.Followers[0].Replica.ChangeMembershipAsync(added, cluster.NowMs + 2000));
+
+        Assert.Equal(AdminResult.Done, outcome.Result);
+        Assert.True(cluster.Leader.Status.Configuration.Find(outcome.Member) is { Zone: "b", LeaderPriority: -3, IsReadReplica: true, AutoPromote: false });
+    }
+}
