@@ -47,7 +47,7 @@ internal sealed class QuotaEndpoints(KvService store, BodyReader bodies, CommonH
             return invalid ?? JsonBody.Invalid($"Give 'maxBytes', 'maxKeys' or both, from 0 to {MaxLimit}. To remove a quota, use DELETE.");
         }
 
-        request.Audit?.NoteAbout($"maxBytes={body.MaxBytes} maxKeys={body.MaxKeys}");
+        request.Audit?.NoteAbout(JsonSerializer.Serialize(body, ApiJson.Default.SetQuotaRequest));
         return await ChangeAsync(context, request, new SetQuotaCommand(prefix, body.MaxBytes ?? KvLimits.None, body.MaxKeys ?? KvLimits.None));
     }
 
