@@ -24,6 +24,7 @@ internal sealed class PeerNodeHarness : IDisposable
 
     private readonly PeerAcceptor _reception;
     private readonly PeerListener _listener;
+    private bool _isDisposed;
 
     private PeerNodeHarness(Configuration members, NodeId id, PeerLimits limits, Func<Member, string> addressOf, Func<PeerAcceptor, PeerSockets,
         PeerListener> listen, TlsFiles? certificates, string[] trusted)
@@ -141,8 +142,12 @@ internal sealed class PeerNodeHarness : IDisposable
 
     public void Dispose()
     {
-        _listener.Dispose();
-        Transport.Dispose();
+        if (!_isDisposed)
+        {
+            _isDisposed = true;
+            _listener.Dispose();
+            Transport.Dispose();
+        }
     }
 
     /// <summary>Opens a connection to this node's peer port, and sends nothing yet.</summary>
