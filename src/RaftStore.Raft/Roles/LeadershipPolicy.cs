@@ -112,8 +112,8 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
         _slowMs = isSlow ? _slowMs + RoundTripMonitor.IntervalMs : 0;
         _notSlowMs = isSlow ? 0 : _notSlowMs + RoundTripMonitor.IntervalMs;
 
-        // The first window of a term still holds samples from before this node led.
-        if (_notSlowMs >= 2 * RoundTripMonitor.WindowMs)
+        // The first window of a term still holds samples from before this node led. A second later, a slow leader has been noticed.
+        if (_notSlowMs >= RoundTripMonitor.WindowMs + 1000)
         {
             state.Backoff.LedWell();
         }

@@ -22,6 +22,7 @@ internal sealed class LeadershipBackoff(CoreState state)
     private long _lossDelayMs;
     private long _returnDelayMs = MinReturnDelayMs;
     private long _forgetAtMs = long.MinValue;
+    private bool _hasLedWell;
 
     /// <summary>How long this node must be healthy before its priority counts, in milliseconds.</summary>
     public long ReturnDelayMs => state.NowMs < _forgetAtMs ? _returnDelayMs : MinReturnDelayMs;
@@ -31,11 +32,17 @@ internal sealed class LeadershipBackoff(CoreState state)
     public long SlowDelayMs { get; private set; } = MinSlowDelayMs;
 
     /// <summary>Records that this node has led for a while without being slow.</summary>
-    public void LedWell() => SlowDelayMs = MinSlowDelayMs;
+    public void LedWell() => (SlowDelayMs, _hasLedWell) = (MinSlowDelayMs, true);
 
     /// <summary>Records that this node stopped leading.</summary>
     public void SteppedDown(StepDownReason reason)
     {
+        if (reason == StepDownReason.SlowLinks && !_hasLedWell)
+        {
+            SlowDelayMs = Math.Min(4 * SlowDelayMs, MaxDelayMs);
+        }
+
+        _hasLedWell = false;
         _lossDelayMs = state.NowMs < _forgetAtMs ? _lossDelayMs : 0;
         _forgetAtMs = state.NowMs + MemoryMs;
         if (reason is StepDownReason.Transfer or StepDownReason.Priority)
@@ -45,9 +52,5 @@ internal sealed class LeadershipBackoff(CoreState state)
         }
 
         _returnDelayMs = _lossDelayMs = Math.Clamp(2 * _lossDelayMs, MinReturnDelayMs, MaxDelayMs);
-        if (reason == StepDownReason.SlowLinks)
-        {
-            SlowDelayMs = Math.Min(4 * SlowDelayMs, MaxDelayMs);
-        }
     }
 }

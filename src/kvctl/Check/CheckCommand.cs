@@ -145,6 +145,7 @@ internal static class CheckCommand
                 "partition" => FaultKind.Partition,
                 "oneway" => FaultKind.OneWay,
                 "delay" => FaultKind.Delay,
+                "grey" => FaultKind.Grey,
                 "stall" => FaultKind.Stall,
                 "zone" => FaultKind.Zone,
                 "zonekill" => FaultKind.ZoneKill,

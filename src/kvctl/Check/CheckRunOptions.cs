@@ -21,6 +21,9 @@ internal enum FaultKind
     /// <summary>All messages to and from a node are delayed.</summary>
     Delay,
 
+    /// <summary>All messages to and from the leader are delayed, for long enough that it transfers leadership.</summary>
+    Grey,
+
     /// <summary>Writes to a node's log are delayed.</summary>
     Stall,
 

@@ -105,6 +105,7 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
                 [.. victims.Select(node => (node, Drop(to: others, from: others))), .. others.Select(node => (node, Drop(to: victims, from: victims)))]),
             FaultKind.OneWay => InjectAsync([.. victims.Select(node => (node, Drop(to: others, from: [])))]),
             FaultKind.Delay => InjectAsync([.. victims.Select(node => (node, Delay(others, _random.Next(20, 400))))]),
+            FaultKind.Grey => InjectAsync([(victims[0], Delay(others, _random.Next(100, 300)))]),
             FaultKind.Stall => InjectAsync([.. victims.Select(node => (node, new FaultChange { StallLogMs = _random.Next(300, 2500) }))]),
             FaultKind.Reset => ResetAsync(victims[0], others),
             _ => throw new ArgumentOutOfRangeException(nameof(kind), kind, null),
@@ -120,7 +121,9 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
         if (hit.Length > 0)
         {
             using var pause = CancellationTokenSource.CreateLinkedTokenSource(stop, Aborted);
-            Task lasting = CheckContext.DelayAsync(RandomDuration(1000, 5000), pause.Token);
+
+            // A slow leader starts its transfer after about five seconds. Some grey faults end before the transfer, some during it, and most after it.
+            Task lasting = CheckContext.DelayAsync(kind == FaultKind.Grey ? RandomDuration(4500, 9000) : RandomDuration(1000, 5000), pause.Token);
             while (kind == FaultKind.Reset && await Task.WhenAny(lasting, Task.Delay(ResetInterval, CancellationToken.None)) != lasting)
             {
                 await ResetAsync(victims[0], others);
@@ -139,18 +142,19 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
         Now = null;
     }
 
-    /// <summary>Draws a minority. For a failover, the minority includes the leader. For a reset, the result is the leader and one other node.</summary>
+    /// <summary>Draws a minority. For a failover, the minority includes the leader; for a grey fault, it is the leader alone. For a reset, the result is
+    /// the leader and one other node.</summary>
     private (NodeConnection[] Victims, NodeConnection[] Others) DrawVictims(FaultKind kind)
     {
         NodeConnection[] shuffled = [.. nodes];
         _random.Shuffle(shuffled);
-        if (kind is FaultKind.Failover or FaultKind.Reset && nodes[0].Leaders?.All is [.., LeaderTerm newest])
+        if (kind is FaultKind.Failover or FaultKind.Reset or FaultKind.Grey && nodes[0].Leaders?.All is [.., LeaderTerm newest])
         {
             shuffled = [.. shuffled.OrderBy(node => node.Node.Name != newest.Leader)];
         }
 
         int minority = Math.Max(1, (nodes.Count(node => !node.Node.IsLearner) - 1) / 2);
-        int count = 1 + _random.Next(minority);
+        int count = kind == FaultKind.Grey ? 1 : 1 + _random.Next(minority);
         return kind == FaultKind.Reset ? (shuffled[..1], [.. shuffled.Skip(1).Take(1)]) : (shuffled[..count], shuffled[count..]);
     }
 

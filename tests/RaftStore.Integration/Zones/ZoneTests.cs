@@ -8,6 +8,9 @@ namespace RaftStore.Integration.Zones;
 /// <summary>Clusters with real delay between their nodes. The tests print what they measure; <c>docs/regions.md</c> has the results.</summary>
 public sealed class ZoneTests(ITestOutputHelper output)
 {
+    /// <summary>The zone of each of five voters.</summary>
+    private const string Zones = "aabbc";
+
     private static readonly string[] ThreeNodes = ["", "", ""];
 
     [Theory]
@@ -57,7 +60,9 @@ public sealed class ZoneTests(ITestOutputHelper output)
         output.WriteLine("Put and read at the leader, then at a healthy follower, without and with a slow minority: "
             + string.Join(", ", normalMs.Zip(laterMs, (normal, later) => $"{normal:F2} and {later:F2} ms")));
         Assert.Equal((leader, term), await cluster.LeaderAsync(leader));
-        Assert.All(normalMs.Zip(laterMs), pair => Assert.InRange(pair.Second, 0, 2 * pair.First));
+
+        // A request that waited for a slow member would take at least 200 ms.
+        Assert.All(laterMs, ms => Assert.InRange(ms, 0, 50));
 
         async Task<double[]> MeasureAsync() =>
         [
@@ -67,17 +72,23 @@ public sealed class ZoneTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task FiveVoters_InThreeZones_CommitInOneRoundTripAndSurviveEachZone()
+    public async Task FiveVoters_InThreeZones_CommitInOneRoundTrip()
     {
-        const string Zones = "aabbc";
-        using WideAreaCluster cluster = await StartAsync(
-            (from, to) => Zones[from - 1] == Zones[to - 1] ? 0 : 15, [.. Zones.Select((zone, i) => $"--zone {zone} --leader-priority {(i == 0 ? 1 : 0)}")]);
-        await PreferredLeadsAsync();
-        double roundTripMs = await cluster.RoundTripMsAsync(1, 3);
-        double putMs = await MedianMsAsync(101, () => cluster.PutAsync(1));
-        double busyMs = (await Task.WhenAll(Enumerable.Range(0, 64).Select(_ => MedianMsAsync(101, () => cluster.PutAsync(1))))).Average();
-        output.WriteLine($"Round trip {roundTripMs:F1} ms. A put at the leader took {putMs:F1} ms with 1 client, and {busyMs:F1} ms with 64.");
+        using WideAreaCluster cluster = await StartInZonesAsync();
+        (int leader, _) = await cluster.LeaderAsync();
+        double roundTripMs = await cluster.RoundTripMsAsync(leader, leader == 5 ? 1 : 5);
+        double putMs = await MedianMsAsync(101, () => cluster.PutAsync(leader));
+        double busyMs = (await Task.WhenAll(Enumerable.Range(0, 16).Select(_ => MedianMsAsync(101, () => cluster.PutAsync(leader))))).Average();
 
+        output.WriteLine($"Round trip {roundTripMs:F1} ms. A put at the leader took {putMs:F1} ms with 1 client, and {busyMs:F1} ms with 16.");
+        Assert.InRange(putMs, 0.9 * roundTripMs, 1.2 * roundTripMs);
+    }
+
+    [Fact]
+    public async Task FiveVoters_AnyZoneLost_PassTheCheckAndLeadershipReturns()
+    {
+        using WideAreaCluster cluster = await StartInZonesAsync(preferred: 1);
+        await PreferredLeadsAsync();
         foreach (char zone in Zones.Distinct())
         {
             int[] lost = [.. cluster.Nodes.Where(node => Zones[node - 1] == zone)];
@@ -93,8 +104,6 @@ public sealed class ZoneTests(ITestOutputHelper output)
             Assert.True(await check.ExitCodeAsync() == 0, check.Output);
             await PreferredLeadsAsync();
         }
-
-        Assert.InRange(putMs, 0.9 * roundTripMs, 1.2 * roundTripMs);
 
         Task PreferredLeadsAsync() => Eventually.HoldsAsync("n1 leads", async () => (await cluster.LeaderAsync()).Node == 1, () => cluster.Network.Logs);
     }
@@ -160,6 +169,11 @@ public sealed class ZoneTests(ITestOutputHelper output)
 
         output.WriteLine($"| {string.Join(" | ", row.Select(ms => Math.Round(ms)))} |");
     }
+
+    // The zones are a round trip of 30 ms apart.
+    private static Task<WideAreaCluster> StartInZonesAsync(int preferred = 0) => StartAsync(
+        (from, to) => Zones[from - 1] == Zones[to - 1] ? 0 : 15,
+        [.. Zones.Select((zone, i) => $"--zone {zone} --leader-priority {(i + 1 == preferred ? 1 : 0)}")]);
 
     // The time from the signal until a put at a follower succeeds. A new put starts every 20 ms, because an earlier put may wait for the old leader.
     private static async Task<double> FailOverMsAsync(WideAreaCluster cluster, int signal)
