@@ -14,8 +14,8 @@ internal static class CheckCommand
         var duration = Option("--duration", "DURATION", "30s", "How long the clients run.");
         var chaos = new Option<string?>("--chaos")
         {
-            Description = "Faults to inject: kill, failover, pause, zonekill, partition, oneway, delay, stall, reset, zone. The last six need "
-                + "--enable-fault-injection. zone and zonekill cut off or kill each zone in turn.",
+            Description = "Faults to inject: kill, failover, pause, zonekill, partition, oneway, delay, grey, stall, reset, zone. The last seven need "
+                + "--enable-fault-injection. zone and zonekill cut off or kill each zone in turn. grey delays the leader's links.",
             HelpName = "FAULT,…",
         };
         var script = Option(
@@ -151,7 +151,8 @@ internal static class CheckCommand
                 "zonekill" => FaultKind.ZoneKill,
                 "failover" => FaultKind.Failover,
                 "reset" => FaultKind.Reset,
-                _ => throw new UsageException($"--chaos '{part}' is not one of kill, pause, partition, oneway, delay, stall, failover, reset, zone, zonekill"),
+                _ => throw new UsageException(
+                    $"--chaos '{part}' is not one of kill, pause, partition, oneway, delay, stall, failover, reset, zone, zonekill, grey"),
             });
         }
 

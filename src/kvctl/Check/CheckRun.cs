@@ -173,7 +173,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
             if (await connection.GetAsync("/v1/faults", ApiJson.Default.NodeFaults) is null)
             {
                 throw new UsageException(
-                    $"--chaos partition, oneway, delay, stall, reset and zone need nodes that were started with --enable-fault-injection, and "
+                    $"--chaos partition, oneway, delay, grey, stall, reset and zone need nodes that were started with --enable-fault-injection, and "
                     + $"{connection.Node.Name} was not");
             }
         }
