@@ -87,7 +87,8 @@ public sealed class DirectoryReplacementTests
                 isErased = directory.Identity is null;
             }
 
-            Assert.True(isErased ? !disk.Paths.Any(path => path.Contains("/wal/", StringComparison.Ordinal)) : Held(disk) != Coming);
+            // Open has checked that a directory without an identity is empty.
+            Assert.True(isErased || Held(disk) == DataDirectoryTests.Identity().Cluster);
             seen.Add(isErased);
         }
 

@@ -29,10 +29,10 @@ public sealed class ReadReplicaTests
     [InlineData(false)]
     public void ReadReplica_FrozenOrShortOfMemory_HoldsBackNeitherLogNorQuota(bool isFrozen)
     {
-        TestCluster cluster = new(3, segmentBytes: 64 << 10, keptBytes: 1 << 30, adjust: options => options with
+        TestCluster cluster = new(3, segmentBytes: 128 << 10, keptBytes: 1 << 30, adjust: options => options with
         {
             Raft = new RaftOptions { Id = options.Raft.Id, Seed = options.Raft.Seed, CatchUpBytes = 0 },
-            SnapshotLogBytes = 256 << 10,
+            SnapshotLogBytes = 512 << 10,
             MemoryQuotaBytes = options.Raft.Id.Value <= 3 ? 1 << 30 : 16 << 10,
         });
         TestNode leader = cluster.RunUntilLeader();
