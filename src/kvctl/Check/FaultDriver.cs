@@ -155,7 +155,11 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
 
         int minority = Math.Max(1, (nodes.Count(node => !node.Node.IsLearner) - 1) / 2);
         int count = kind == FaultKind.Grey ? 1 : 1 + _random.Next(minority);
-        return kind == FaultKind.Reset ? (shuffled[..1], [.. shuffled.Skip(1).Take(1)]) : (shuffled[..count], shuffled[count..]);
+
+        // No quorum needs a read replica or another learner, so these may be killed or paused in addition to a minority.
+        NodeConnection[] more = [.. shuffled[count..].Where(node => kind is FaultKind.Kill or FaultKind.Pause && node.Node.IsLearner && _random.Next(2) == 0)];
+        return kind == FaultKind.Reset ? (shuffled[..1], [.. shuffled.Skip(1).Take(1)])
+            : ([.. shuffled[..count], .. more], [.. shuffled[count..].Except(more)]);
     }
 
     // A reset leaves nothing to undo.
