@@ -20,7 +20,8 @@ public sealed class GameDayTests : IAsyncLifetime
         Assert.True(upCode == 0, up);
 
         (int code, string output) = await RunAsync(
-            ServerProgram.DotnetPath, ServerProgram.KvctlPath, "check", "--duration", "15s", "--chaos", "kill,pause,partition,oneway,delay,stall,failover,reset",
+            ServerProgram.DotnetPath, ServerProgram.KvctlPath, "check", "--duration", "15s", "--chaos",
+            "kill,pause,partition,oneway,delay,stall,failover,reset",
             "--cluster-script", Script, "--seed", "4", "--report", _report, "-o", "json");
 
         Assert.True(code == 0, output);
