@@ -7,6 +7,8 @@
 #   Dashboard     the dashboard in Chromium; SCREENSHOTS=DIR saves its pages
 #   Backups       backups to SeaweedFS and rclone, from conda-forge: restores,
 #                 and targets that hang, die or fill up
+#   Cells         kvctl mirror under faults and with a million keys, and the
+#                 procedures of docs/cells.md
 #   Differential  random calls to etcd and to RaftStore must get equal responses;
 #                 SEED=N and SEQUENCES=N choose them
 #   Failover      leaders die, proxies restart, and links are reset under CPU
@@ -42,18 +44,18 @@ readonly KUBERNETES_VERSION=1.34.3 HELM_VERSION=4.2.0
 tools=$BUILD_DIR/tools
 export PATH=$tools/etcd/usr/bin:$PATH:$tools/kubernetes/bin:$tools/helm/bin:$tools/prometheus/usr/bin:/usr/sbin
 
-(($# > 0)) || set -- Backups Dashboard Differential Failover Helm Kubernetes Monitoring Packages Pods Upgrade
+(($# > 0)) || set -- Backups Cells Dashboard Differential Failover Helm Kubernetes Monitoring Packages Pods Upgrade
 filter=
 for suite; do
   case $suite in
-    Backups | Dashboard | Differential | Failover | Helm | Install | Kubernetes | Monitoring | Packages | Pods | Upgrade | Zones)
+    Backups | Cells | Dashboard | Differential | Failover | Helm | Install | Kubernetes | Monitoring | Packages | Pods | Upgrade | Zones)
       filter+="|FullyQualifiedName~Integration.$suite."
       ;;
     -h | --help)
       usage
       exit 0
       ;;
-    *) die "$USAGE" "There is no suite '$suite'. There are: Backups, Dashboard, Differential, Failover, Helm, Install, Kubernetes, Monitoring," \
+    *) die "$USAGE" "There is no suite '$suite'. There are: Backups, Cells, Dashboard, Differential, Failover, Helm, Install, Kubernetes, Monitoring," \
       "Packages, Pods, Upgrade, Zones." ;;
   esac
 done

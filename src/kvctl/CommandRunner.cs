@@ -11,6 +11,7 @@ using RaftStore.Kvctl.Leases;
 using RaftStore.Kvctl.LocalCluster;
 using RaftStore.Kvctl.Locks;
 using RaftStore.Kvctl.Migration;
+using RaftStore.Kvctl.Mirroring;
 using RaftStore.Kvctl.Sessions;
 using RaftStore.Kvctl.Sim;
 using RaftStore.Kvctl.Snapshots;
@@ -44,6 +45,7 @@ internal static class CommandRunner
         DebugCommand.Create(),
         ExportCommand.Create(),
         ImportCommand.Create(),
+        MirrorCommand.Create(),
         CompletionCommand.Create(),
         ContextCommand.Create(),
         AuthCommand.CreateLogin(),

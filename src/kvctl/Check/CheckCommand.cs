@@ -33,11 +33,16 @@ internal static class CheckCommand
             "--request-timeout", "DURATION", "2s", "How long a client waits for a response. After that, the outcome of a write is unknown.");
         var report = Option("--report", "FILE", "check-report.html", "The HTML report to write.");
         var keep = new Option<bool>("--keep-keys") { Description = "Keep the keys that the check wrote under check/." };
+        var mirror = new Option<string?>("--mirror-to")
+        {
+            Description = "Also check kvctl mirror: mirror the keys into this other cluster, with the same credentials, and abort the mirror at random.",
+            HelpName = "URL,…",
+        };
         var command = new Command("check",
             "Checks that the cluster is linearizable: runs concurrent clients against all nodes, records every response, then looks for an order of the "
             + "operations that explains them all. Exits with 6 if there is none, if a lease, session or lock breaks a rule, or if the nodes' states differ.")
         {
-            duration, chaos, script, seed, clients, keys, rate, maxOperations, requestTimeout, report, keep,
+            duration, chaos, script, seed, clients, keys, rate, maxOperations, requestTimeout, report, keep, mirror,
         };
         command.SetAction(isWrite: false, (session, cancellationToken) =>
         {
@@ -56,6 +61,7 @@ internal static class CheckCommand
                 RequestTimeout = Durations.Parse("--request-timeout", parsed.GetValue(requestTimeout)!),
                 ReportPath = parsed.GetValue(report)!,
                 KeepsKeys = parsed.GetValue(keep),
+                MirrorTo = parsed.GetValue(mirror) is { } other ? GlobalOptions.ParseEndpoints(mirror.Name, other) : [],
                 Prefix = string.Create(CultureInfo.InvariantCulture, $"check/{DateTime.UtcNow:yyyyMMddHHmmss}-{Random.Shared.Next(0x10000):x4}/"),
                 CommandLine = "kvctl " + string.Join(' ', parsed.Tokens.Select(token => token.Value)),
             };

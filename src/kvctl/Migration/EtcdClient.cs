@@ -4,10 +4,26 @@ using RaftStore.Etcd;
 
 namespace RaftStore.Kvctl.Migration;
 
+/// <summary>A store with etcd's API. The mirror's seeded test replaces it with a model.</summary>
+internal interface IEtcdClient
+{
+    /// <summary>The endpoints, for messages.</summary>
+    string Name { get; }
+
+    /// <summary>Calls a method. The request may be applied although the call fails, and may be sent more than once.</summary>
+    /// <exception cref="EtcdException">The store refuses the call, or no endpoint responds.</exception>
+    Task<TResponse> CallAsync<TRequest, TResponse>(Method<TRequest, TResponse> method, TRequest request, CancellationToken cancellationToken)
+        where TRequest : class
+        where TResponse : class;
+
+    /// <summary>Starts to watch a range.</summary>
+    IRevisionFeed Watch(EtcdKeyRange range, RevisionAssembler assembler);
+}
+
 /// <summary>A gRPC client for etcd or RaftStore. It retries a failed call on the next endpoint, so every call must be idempotent.</summary>
 /// <param name="endpoints">The store's client addresses.</param>
 /// <param name="timeout">How long one attempt may take.</param>
-internal sealed class EtcdClient(IReadOnlyList<Uri> endpoints, EtcdCredentials access, TimeSpan timeout) : IDisposable
+internal sealed class EtcdClient(IReadOnlyList<Uri> endpoints, EtcdCredentials access, TimeSpan timeout) : IEtcdClient, IDisposable
 {
     /// <summary>How many times each endpoint is tried before a call fails.</summary>
     private const int MaxRounds = 4;
@@ -15,11 +31,17 @@ internal sealed class EtcdClient(IReadOnlyList<Uri> endpoints, EtcdCredentials a
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(300);
 
     private readonly GrpcChannel[] _channels = [.. endpoints.Select(access.Connect)];
-    private Metadata _headers = access.Token is { } token ? new Metadata { { "token", token } } : [];
-    private int _current;
 
-    /// <summary>The endpoints, for messages.</summary>
+    /// <summary>Null until the user has logged in.</summary>
+    private Metadata? _headers;
+    private int _current;
+    private ulong _clusterId = access.ClusterId;
+
+    /// <inheritdoc/>
     public string Name => string.Join(", ", endpoints.Select(endpoint => endpoint.Authority));
+
+    /// <summary>How long one attempt may take.</summary>
+    public TimeSpan Timeout => timeout;
 
     /// <inheritdoc/>
     public void Dispose()
@@ -30,30 +52,46 @@ internal sealed class EtcdClient(IReadOnlyList<Uri> endpoints, EtcdCredentials a
         }
     }
 
-    /// <summary>Authenticates, if there is a user.</summary>
-    /// <exception cref="EtcdException">The password is wrong, or no endpoint responds.</exception>
-    public async Task LogInAsync(CancellationToken cancellationToken)
-    {
-        if (access.User?.Split(':', 2) is not [var user, var password])
-        {
-            return;
-        }
+    /// <inheritdoc/>
+    public IRevisionFeed Watch(EtcdKeyRange range, RevisionAssembler assembler) => new RevisionFeed(this, range, assembler);
 
-        _headers = [];
-        AuthenticateRequest request = new() { Name = user, Password = password };
-        _headers = new Metadata { { "token", (await CallAsync(EtcdMethods.Authenticate, request, cancellationToken)).Token ?? "" } };
-    }
-
-    /// <exception cref="EtcdException">The store refuses the call, or no endpoint responds.</exception>
-    public Task<TResponse> CallAsync<TRequest, TResponse>(Method<TRequest, TResponse> method, TRequest request, CancellationToken cancellationToken)
+    /// <inheritdoc/>
+    public async Task<TResponse> CallAsync<TRequest, TResponse>(
+        Method<TRequest, TResponse> method, TRequest request, CancellationToken cancellationToken)
         where TRequest : class
         where TResponse : class
-        => RetryAsync(async (calls, end) =>
+    {
+        TResponse response = await RetryAsync(async (calls, options) =>
         {
-            using var deadline = CancellationTokenSource.CreateLinkedTokenSource(end);
+            using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
             deadline.CancelAfter(timeout);
-            return await calls.AsyncUnaryCall(method, host: null, new CallOptions(_headers, cancellationToken: deadline.Token), request);
-        }, cancellationToken);
+            return await calls.AsyncUnaryCall(method, host: null, options.WithCancellationToken(deadline.Token), request);
+        }, needsLogin: request is not AuthenticateRequest, cancellationToken);
+        CheckCluster(response switch
+        {
+            RangeResponse range => range.Header,
+            TxnResponse transaction => transaction.Header,
+            LeaseTimeToLiveResponse lease => lease.Header,
+            _ => null,
+        });
+        return response;
+    }
+
+    /// <summary>Checks that all responses come from one cluster.</summary>
+    /// <exception cref="EtcdException">This response comes from another cluster.</exception>
+    public void CheckCluster(ResponseHeader? header)
+    {
+        if (header is { ClusterId: not 0 and var id } && Interlocked.CompareExchange(ref _clusterId, id, 0) is not 0 and var expected && expected != id)
+        {
+            throw new EtcdException(
+                $"cluster {id:x16} responds at {Name}, but cluster {expected:x16} was expected. Check the addresses; a restored cluster has a new id",
+                StatusCode.FailedPrecondition)
+            { IsWrongCluster = true };
+        }
+    }
+
+    /// <summary>Sends the next call to the next endpoint.</summary>
+    public void FailOver() => _current = (_current + 1) % _channels.Length;
 
     /// <summary>Opens a stream and uses it until <paramref name="use"/> returns. A stream that breaks is opened again.</summary>
     /// <exception cref="EtcdException">As for <see cref="CallAsync"/>.</exception>
@@ -61,42 +99,55 @@ internal sealed class EtcdClient(IReadOnlyList<Uri> endpoints, EtcdCredentials a
         Method<TRequest, TResponse> method, Func<AsyncDuplexStreamingCall<TRequest, TResponse>, Task<TResult>> use, CancellationToken cancellationToken)
         where TRequest : class
         where TResponse : class
-        => RetryAsync(async (calls, end) =>
+        => RetryAsync(async (calls, options) =>
         {
-            using var call = calls.AsyncDuplexStreamingCall(method, host: null, new CallOptions(_headers, cancellationToken: end));
+            using var call = calls.AsyncDuplexStreamingCall(method, host: null, options.WithCancellationToken(cancellationToken));
             return await use(call);
-        }, cancellationToken);
+        }, needsLogin: true, cancellationToken);
 
-    private async Task<T> RetryAsync<T>(Func<CallInvoker, CancellationToken, Task<T>> call, CancellationToken cancellationToken)
+    private async Task<T> RetryAsync<T>(Func<CallInvoker, CallOptions, Task<T>> call, bool needsLogin, CancellationToken cancellationToken)
     {
         for (int attempt = 1; ; attempt++)
         {
+            Metadata? headers = needsLogin ? _headers ??= await LogInAsync(cancellationToken) : null;
             int current = _current;
             try
             {
-                return await call(_channels[current].CreateCallInvoker(), cancellationToken);
+                return await call(_channels[current].CreateCallInvoker(), new CallOptions(headers));
             }
             catch (RpcException e)
             {
                 cancellationToken.ThrowIfCancellationRequested();
-                bool isTransient = e.StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Cancelled;
+                bool isTransient = e.StatusCode is StatusCode.Unavailable or StatusCode.DeadlineExceeded or StatusCode.Cancelled or StatusCode.DataLoss
+                    || (e.StatusCode == StatusCode.ResourceExhausted && e.Status.Detail.Contains("too many requests", StringComparison.Ordinal));
                 bool isLogin = e.StatusCode == StatusCode.Unauthenticated && access.User is not null;
                 if ((!isTransient && !isLogin) || attempt >= MaxRounds * _channels.Length)
                 {
-                    throw new EtcdException(isTransient && !e.Status.Detail.StartsWith("etcdserver", StringComparison.Ordinal)
-                        ? $"{Name} does not respond. Is it up, and is this its client address?"
-                        : $"{endpoints[current].Authority} refused: {e.Status.Detail}", e.StatusCode);
+                    throw new EtcdException(Describe(e, isTransient, endpoints[current]), e.StatusCode);
                 }
 
-                if (isLogin)
-                {
-                    await LogInAsync(cancellationToken);
-                }
-
+                _headers = isLogin ? null : _headers;
                 _current = (current + 1) % _channels.Length;
                 await Task.Delay(RetryDelay, cancellationToken);
             }
         }
+    }
+
+    private string Describe(RpcException failure, bool isTransient, Uri endpoint) => failure.Status switch
+    {
+        { DebugException: HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } tls }
+            => $"TLS with {endpoint.Authority} failed: {tls.GetBaseException().Message}",
+        _ when isTransient && !failure.Status.Detail.StartsWith("etcdserver", StringComparison.Ordinal)
+            => $"{Name} does not respond. Is it up, and is this its client address?",
+        _ => $"{endpoint.Authority} refused: {failure.Status.Detail}",
+    };
+
+    private async Task<Metadata> LogInAsync(CancellationToken cancellationToken)
+    {
+        string? token = access.User?.Split(':', 2) is [var user, var password]
+            ? (await CallAsync(EtcdMethods.Authenticate, new AuthenticateRequest { Name = user, Password = password }, cancellationToken)).Token
+            : access.Token;
+        return token is null ? [] : new Metadata { { "token", token } };
     }
 }
 
@@ -105,6 +156,9 @@ internal sealed class EtcdClient(IReadOnlyList<Uri> endpoints, EtcdCredentials a
 internal sealed class EtcdException(string message, StatusCode code) : Exception(message)
 {
     public StatusCode Code { get; } = code;
+
+    /// <summary>True if another cluster responded than before.</summary>
+    public bool IsWrongCluster { get; init; }
 
     /// <summary>True if the caller is not authenticated, or lacks a permission. etcd reports a missing or wrong login as an invalid argument.</summary>
     public bool IsDenied => Code is StatusCode.PermissionDenied or StatusCode.Unauthenticated

@@ -15,6 +15,15 @@ internal sealed record EtcdCredentials(SslClientAuthenticationOptions? Tls, stri
     /// <summary>The token to send if there is no <see cref="User"/>; null for none.</summary>
     public string? Token { get; init; }
 
+    /// <summary>The expected cluster id; 0 for the first cluster that responds.</summary>
+    public ulong ClusterId { get; init; }
+
+    /// <summary>The longest response to accept, in bytes; null for any.</summary>
+    public int? MaxResponseBytes { get; init; }
+
+    /// <summary>Parses a cluster id as <c>kvctl status</c> shows it; 0 for null.</summary>
+    public static ulong ParseClusterId(string? text) => ulong.TryParse(text, NumberStyles.HexNumber, CultureInfo.InvariantCulture, out ulong id) ? id : 0;
+
     /// <summary>The credentials from <c>kvctl</c>'s own options.</summary>
     public static EtcdCredentials Of(Session session) => session.Authorization is { Scheme: "Basic", Parameter: { } user }
         ? new EtcdCredentials(session.Tls, Encoding.UTF8.GetString(Convert.FromBase64String(user)))
@@ -40,6 +49,7 @@ internal sealed record EtcdCredentials(SslClientAuthenticationOptions? Tls, stri
             KeepAlivePingTimeout = PingDelay,
         };
         handler.SslOptions = Tls ?? handler.SslOptions;
-        return GrpcChannel.ForAddress(endpoint, new GrpcChannelOptions { HttpHandler = handler, DisposeHttpClient = true, MaxReceiveMessageSize = null });
+        return GrpcChannel.ForAddress(
+            endpoint, new GrpcChannelOptions { HttpHandler = handler, DisposeHttpClient = true, MaxReceiveMessageSize = MaxResponseBytes });
     }
 }

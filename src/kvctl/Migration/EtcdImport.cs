@@ -94,11 +94,11 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
     public async Task<List<ComparedKey>> CompareAsync(ChangeFeed feed, CancellationToken cancellationToken)
     {
         await CatchUpAsync(feed, cancellationToken);
-        IAsyncEnumerable<ComparedKey> differences = StoreKeyComparison.CompareAsync(
-            StoreKeyComparison.ListAsync(source, range, keysOnly: false, cancellationToken),
-            StoreKeyComparison.ListAsync(target, range, keysOnly: false, cancellationToken),
+        IAsyncEnumerable<ComparedKey> pairs = StoreKeyComparison.PairAsync(
+            KeyPager.ListAsync(source, range.ToRequest(), cancellationToken),
+            KeyPager.ListAsync(target, range.ToRequest(), cancellationToken),
             cancellationToken);
-        List<ComparedKey> different = await differences.Take(MaxDifferences).ToListAsync(cancellationToken);
+        List<ComparedKey> different = await pairs.Where(pair => !pair.AreEqual).Take(MaxDifferences).ToListAsync(cancellationToken);
         for (int i = 0; i < MaxComparisons && different.Count > 0; i++)
         {
             await Task.Delay(ComparisonDelay, cancellationToken);
@@ -136,7 +136,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
             done += some.Count;
             await WriteAsync(items.ConvertAll(item => new Event { Kv = item }), cancellationToken);
             Interlocked.Add(ref _copied, items.Count);
-            batchKeys = (int)Math.Clamp(some.Count * (long)StoreKeyComparison.PageBytes / (1 + items.Sum(item => (long)item.Value.Length)), 1, MaxBatchKeys);
+            batchKeys = (int)Math.Clamp(some.Count * (long)KeyPager.PageBytes / (1 + items.Sum(item => (long)item.Value.Length)), 1, MaxBatchKeys);
         }
     }
 
@@ -164,16 +164,8 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
         return different;
     }
 
-    private async Task<List<KeyValue>> ListAsync(EtcdClient store, CancellationToken cancellationToken)
-    {
-        List<KeyValue> keys = [];
-        await foreach (KeyValue key in StoreKeyComparison.ListAsync(store, range, keysOnly: true, cancellationToken))
-        {
-            keys.Add(key);
-        }
-
-        return keys;
-    }
+    private async Task<List<KeyValue>> ListAsync(EtcdClient store, CancellationToken cancellationToken) =>
+        await KeyPager.ListAsync(store, range.ToRequest(keysOnly: true), cancellationToken).ToListAsync(cancellationToken);
 
     /// <summary>Deletes the keys that exist only in the target store. Without <c>--delete</c>, such keys are an error.</summary>
     private async Task DeleteOthersAsync(List<KeyValue> keys, bool deletesOthers, CancellationToken cancellationToken)
@@ -209,7 +201,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
         foreach (Event change in changes)
         {
             KeyValue item = change.Kv!;
-            if (batch.Count > 0 && (bytes + item.Value.Length > StoreKeyComparison.PageBytes || !order.Allows(item.Key)))
+            if (batch.Count > 0 && (bytes + item.Value.Length > KeyPager.PageBytes || !order.Allows(item.Key)))
             {
                 await SendAsync(batch, cancellationToken);
                 order = new CreationOrderGuard();

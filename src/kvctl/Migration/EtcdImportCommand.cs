@@ -23,8 +23,6 @@ internal static class EtcdImportCommand
         Task background = Task.CompletedTask;
         try
         {
-            await source.LogInAsync(cancellationToken);
-            await target.LogInAsync(cancellationToken);
             RangeResponse first = await source.CallAsync(EtcdMethods.Range, range.ToRequest(limit: 1, keysOnly: true), cancellationToken);
             RangeResponse targetFirst = await target.CallAsync(EtcdMethods.Range, range.ToRequest(limit: 1, keysOnly: true), cancellationToken);
             if (first.Header!.ClusterId == targetFirst.Header!.ClusterId)
@@ -32,10 +30,11 @@ internal static class EtcdImportCommand
                 throw new UsageException($"{source.Name} and {target.Name} are the same cluster; say with --endpoints where to copy to");
             }
 
-            ChangeFeed feed = new(source, range, after: first.Header.Revision);
+            await using IRevisionFeed revisions = source.Watch(range, new RevisionAssembler(after: first.Header.Revision));
+            ChangeFeed feed = new(revisions);
             using var copying = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
             Task renewing = KeepAliveAsync(leases, copying, end.Token);
-            background = Task.WhenAll(feed.RunAsync(end.Token), renewing);
+            background = renewing;
             try
             {
                 await import.CopyAsync(feed, first.Header.Revision, options.DeletesOthers, copying.Token);

@@ -26,11 +26,11 @@ internal readonly record struct EtcdKeyRange(ReadOnlyMemory<byte> Key, ReadOnlyM
         return new EtcdKeyRange(prefix, end);
     }
 
-    /// <summary>The rest of the range after a key.</summary>
-    public EtcdKeyRange After(ReadOnlyMemory<byte> key) => this with { Key = (byte[])[.. key.Span, 0] };
+    /// <summary>The first possible key after a key.</summary>
+    public static byte[] Successor(ReadOnlyMemory<byte> key) => [.. key.Span, 0];
 
     /// <summary>A request for the first keys.</summary>
-    public RangeRequest ToRequest(int limit, bool keysOnly) => new() { Key = Key, RangeEnd = End, Limit = limit, KeysOnly = keysOnly };
+    public RangeRequest ToRequest(int limit = 0, bool keysOnly = false) => new() { Key = Key, RangeEnd = End, Limit = limit, KeysOnly = keysOnly };
 }
 
 /// <summary>Compares keys by their bytes.</summary>

@@ -42,7 +42,7 @@ internal sealed class Credentials
             return new AuthenticationHeaderValue("Basic", Convert.ToBase64String(Encoding.UTF8.GetBytes(pair)));
         }
 
-        string? token = parsed.GetValue(_tokenFile) is { } path ? ReadFile(path)
+        string? token = parsed.GetValue(_tokenFile) is { } path ? ReadToken("--token-file", path)
             : io.Environment(TokenVariable) is { Length: > 0 } given ? given.Trim()
             : hasCertificate ? null : ContextFile.Read(io).TokenFor(endpoints);
         return token is null ? null : new AuthenticationHeaderValue("Bearer", token);
@@ -68,15 +68,18 @@ internal sealed class Credentials
         return password.Length > 0 ? password : throw new UsageException("the password is empty");
     }
 
-    private static string ReadFile(string path)
+    /// <summary>Reads a bearer token from a file.</summary>
+    /// <param name="option">The option that names the file, for error messages.</param>
+    /// <exception cref="UsageException">The file is empty, or cannot be read.</exception>
+    public static string ReadToken(string option, string path)
     {
         try
         {
-            return File.ReadAllText(path).Trim() is { Length: > 0 } token ? token : throw new UsageException($"--token-file: {path} is empty");
+            return File.ReadAllText(path).Trim() is { Length: > 0 } token ? token : throw new UsageException($"{option}: {path} is empty");
         }
         catch (Exception e) when (e is IOException or UnauthorizedAccessException)
         {
-            throw new UsageException($"--token-file: {FileErrors.Of(path, e)}");
+            throw new UsageException($"{option}: {FileErrors.Of(path, e)}");
         }
     }
 }

@@ -15,7 +15,11 @@ internal sealed class EtcdTxnService(NodeService node, KvService store)
     {
         int parts = EtcdTxnValidator.Check(request);
         KvTransaction transaction = ToTransaction(request);
-        ChangeOutcome outcome = await store.TransactAsync(call.Service, transaction, IsSerializable(request), uncountedBytes: parts * PartOverheadBytes);
+
+        // A mirror adds its checkpoint to a transaction that may already have the maximum length. So only the length of a log entry limits the result.
+        bool isMirrored = request.Compare is [var guard] && MirrorKeys.Contains(guard.Key.Span);
+        int uncountedBytes = isMirrored ? HardLimits.MaxValueBytes : parts * PartOverheadBytes;
+        ChangeOutcome outcome = await store.TransactAsync(call.Service, transaction, IsSerializable(request), uncountedBytes);
         return await EtcdKvService.RespondAsync(call, outcome, !transaction.OnlyReads,
             async () => await ToResponseAsync(call, request, outcome.Result, outcome.Reader) with { Header = node.HeaderAt(outcome.Result.Revision) });
     }

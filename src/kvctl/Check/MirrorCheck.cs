@@ -1,0 +1,122 @@
+using RaftStore.Kvctl.Migration;
+using RaftStore.Kvctl.Mirroring;
+using RaftStore.Kvctl.Sessions;
+
+namespace RaftStore.Kvctl.Check;
+
+/// <summary>The result of checking a mirror.</summary>
+/// <param name="Starts">How many mirrors were started.</param>
+/// <param name="Comparisons">How often the copy was compared with the source.</param>
+/// <param name="Errors">What was wrong; empty if nothing was.</param>
+internal sealed record MirrorCheckResult(int Starts, int Comparisons, IReadOnlyList<string> Errors);
+
+/// <summary>Mirrors the keys of a run into another cluster. At random moments, it aborts the mirror, or starts another one beside it. After each, the copy must
+/// equal the source at the checkpoint's revision.</summary>
+internal sealed class MirrorCheck : IDisposable
+{
+    private const int MaxLifetimeMs = 2000;
+
+    private readonly EtcdClient _from;
+    private readonly EtcdClient _to;
+    private readonly MirroredPrefix _source;
+    private readonly Destination _destination;
+    private readonly Random _random;
+    private readonly List<string> _errors = [];
+    private int _starts;
+    private int _comparisons;
+
+    /// <param name="nodes">The members of the source.</param>
+    public MirrorCheck(Session session, CheckRunOptions options, IEnumerable<CheckNode> nodes)
+    {
+        byte[] prefix = Session.KeyBytes("prefix", options.Prefix);
+        _from = SourceOptions.Connect(session, [.. nodes.Select(node => node.Endpoint)], EtcdCredentials.Of(session));
+        _to = SourceOptions.Connect(session, options.MirrorTo, EtcdCredentials.Of(session));
+        (_source, _destination, _random) = (new MirroredPrefix(_from, prefix), new Destination(_to, prefix), new Random(options.Seed));
+    }
+
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+        _from.Dispose();
+        _to.Dispose();
+    }
+
+    /// <summary>Starts, aborts and compares mirrors until the token is cancelled.</summary>
+    public async Task RunAsync(CancellationToken stop)
+    {
+        while (!stop.IsCancellationRequested && _errors.Count == 0)
+        {
+            using var aborted = CancellationTokenSource.CreateLinkedTokenSource(stop);
+            List<Task> mirrors = [];
+            for (int count = _random.Next(1, 3); mirrors.Count < count;)
+            {
+                mirrors.Add(MirrorAsync(aborted.Token));
+                await CheckContext.DelayAsync(TimeSpan.FromMilliseconds(_random.Next(MaxLifetimeMs)), stop);
+            }
+
+            await aborted.CancelAsync();
+            await Task.WhenAll(mirrors);
+
+            // A fault may prevent the comparison, and the first copy may be incomplete.
+            await CompareAsync(stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    /// <summary>Lets a last mirror catch up, compares the copy, and deletes it.</summary>
+    public async Task<MirrorCheckResult> EndAsync(TimeSpan maxTime, bool keepsKeys)
+    {
+        using CancellationTokenSource end = new();
+        Task mirroring = MirrorAsync(end.Token);
+        try
+        {
+            await Cutover.CatchUpAsync(_source, _destination, maxTime, end.Token);
+            await CompareAsync(end.Token);
+            await Cutover.FenceAsync(_destination, acceptsIncomplete: false, end.Token);
+            if (!keepsKeys)
+            {
+                await _destination.DeleteAsync(end.Token);
+            }
+        }
+        catch (Exception e) when (e is MirrorException or EtcdException)
+        {
+            Fail(e.Message);
+        }
+
+        await end.CancelAsync();
+        await mirroring;
+        return new MirrorCheckResult(_starts, _comparisons, _errors);
+    }
+
+    private async Task MirrorAsync(CancellationToken abort)
+    {
+        string owner = $"check-{++_starts}";
+        await using PrefixMirror mirror = new(_source, _destination, new MirrorOptions(owner, AllowsSplit: false));
+        try
+        {
+            await mirror.RunAsync(abort);
+        }
+        catch (MirrorException e) when (!mirror.IsFenced)
+        {
+            Fail(e.Message);
+        }
+        catch (Exception e) when (e is MirrorException or EtcdException or OperationCanceledException)
+        {
+            // It was fenced or aborted, or could not start during a fault. If no mirror ever works, the last one does not catch up.
+        }
+    }
+
+    private async Task CompareAsync(CancellationToken cancellationToken)
+    {
+        MirrorComparison result = await Cutover.CompareAsync(_source, _destination, cancellationToken);
+        _comparisons++;
+        result.Examples.ForEach(example => Fail($"at revision {result.Revision}, {example}"));
+    }
+
+    private void Fail(string error)
+    {
+        lock (_errors)
+        {
+            _errors.Add($"The mirror failed: {error}.");
+        }
+    }
+}

@@ -1,0 +1,195 @@
+using System.Threading.Channels;
+using Grpc.Core;
+using RaftStore.Etcd;
+
+namespace RaftStore.Kvctl.Migration;
+
+/// <summary>The revisions of a watch, in order. For one reader.</summary>
+internal interface IRevisionFeed : IAsyncDisposable
+{
+    /// <summary>The next revision; null if none has arrived.</summary>
+    /// <exception cref="EtcdException">The watch has failed, and all earlier revisions were taken.</exception>
+    WatchedRevision? Peek();
+
+    /// <summary>Removes the revision that <see cref="Peek"/> returned.</summary>
+    void Pop();
+
+    /// <summary>Waits until <see cref="Peek"/> returns a revision or throws.</summary>
+    Task WaitAsync(CancellationToken cancellationToken);
+
+    /// <summary>Says that the store has reached a revision. The feed then reaches it too, even if the watched keys have not changed.</summary>
+    void Expect(long revision);
+}
+
+/// <summary>Watches a range in the background. A watch that breaks, or stays behind an expected revision, continues on the next endpoint.</summary>
+internal sealed class RevisionFeed : IRevisionFeed
+{
+    /// <summary>The watch pauses while this many bytes are queued: enough to fill the next transactions.</summary>
+    private const long MaxQueuedBytes = 4 << 20;
+
+    /// <summary>The memory that a queued revision needs besides its events, in bytes.</summary>
+    private const int RevisionBytes = 128;
+
+    /// <summary>How often the feed asks for progress while it is behind an expected revision.</summary>
+    private static readonly TimeSpan ProgressPeriod = TimeSpan.FromMilliseconds(200);
+
+    private readonly Channel<WatchedRevision> _revisions = Channel.CreateUnbounded<WatchedRevision>();
+    private readonly CancellationTokenSource _end = new();
+    private readonly SemaphoreSlim _popped = new(0);
+    private readonly EtcdClient _store;
+    private readonly EtcdKeyRange _range;
+    private readonly RevisionAssembler _assembler;
+    private readonly Task _watching;
+    private volatile EtcdException? _failure;
+    private volatile bool _hasResponded;
+    private long _queuedBytes;
+    private long _expected;
+    private long _heardAtMs;
+
+    public RevisionFeed(EtcdClient store, EtcdKeyRange range, RevisionAssembler assembler)
+    {
+        (_store, _range, _assembler) = (store, range, assembler);
+        _watching = Task.Run(WatchAsync);
+    }
+
+    private bool IsFull => Volatile.Read(ref _queuedBytes) > MaxQueuedBytes;
+
+    /// <inheritdoc/>
+    public WatchedRevision? Peek()
+    {
+        EtcdException? failure = _failure;
+        return _revisions.Reader.TryPeek(out WatchedRevision? next) || failure is null ? next : throw failure;
+    }
+
+    /// <inheritdoc/>
+    public void Pop()
+    {
+        if (_revisions.Reader.TryRead(out WatchedRevision? taken))
+        {
+            Interlocked.Add(ref _queuedBytes, -RevisionBytes - taken.Bytes);
+        }
+
+        if (_popped.CurrentCount == 0)
+        {
+            _popped.Release();
+        }
+    }
+
+    /// <inheritdoc/>
+    public async Task WaitAsync(CancellationToken cancellationToken) => await _revisions.Reader.WaitToReadAsync(cancellationToken);
+
+    /// <inheritdoc/>
+    public void Expect(long revision) => Volatile.Write(ref _expected, revision);
+
+    /// <inheritdoc/>
+    public async ValueTask DisposeAsync()
+    {
+        await _end.CancelAsync();
+#pragma warning disable VSTHRD003 // This object started it.
+        await _watching.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+#pragma warning restore VSTHRD003
+        _end.Dispose();
+        _popped.Dispose();
+    }
+
+    private async Task WatchAsync()
+    {
+        try
+        {
+            while (await _store.StreamAsync<WatchRequest, WatchResponse, bool>(EtcdMethods.Watch, ReadAsync, _end.Token))
+            {
+                _store.FailOver();
+                await Task.Delay(ProgressPeriod, _end.Token);
+            }
+        }
+        catch (Exception e) when (!_end.IsCancellationRequested)
+        {
+            _failure = e as EtcdException ?? new EtcdException($"the watch at {_store.Name} failed: {e.Message}", StatusCode.Unavailable);
+        }
+        finally
+        {
+            _revisions.Writer.Complete();
+        }
+    }
+
+    /// <returns>True if the watch must be opened again.</returns>
+    private async Task<bool> ReadAsync(AsyncDuplexStreamingCall<WatchRequest, WatchResponse> call)
+    {
+        (_hasResponded, _heardAtMs) = (false, Environment.TickCount64);
+        using var broken = CancellationTokenSource.CreateLinkedTokenSource(_end.Token);
+        Task monitoring = MonitorAsync(call.RequestStream, broken);
+        try
+        {
+            WatchCreateRequest create = new() { Key = _range.Key, RangeEnd = _range.End, StartRevision = _assembler.Restart(), Fragment = true };
+            await call.RequestStream.WriteAsync(new WatchRequest { CreateRequest = create }, broken.Token);
+            while (await call.ResponseStream.MoveNext(broken.Token))
+            {
+                if (!await AcceptAsync(call.ResponseStream.Current))
+                {
+                    return false;
+                }
+            }
+        }
+        catch (RpcException e) when (_hasResponded && e.StatusCode != StatusCode.Unauthenticated)
+        {
+            // A watch that breaks after a response does not count as a failed attempt.
+        }
+        finally
+        {
+            await broken.CancelAsync();
+            await monitoring.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+
+        return true;
+    }
+
+    /// <returns>False if the store no longer has the next changes.</returns>
+    private async Task<bool> AcceptAsync(WatchResponse response)
+    {
+        _store.CheckCluster(response.Header);
+        if (response is { Canceled: true, CompactRevision: 0 })
+        {
+            // The reason is a gRPC error as text. After Unauthenticated, the client logs in again.
+            string reason = response.CancelReason ?? "";
+            bool Is(StatusCode code) => reason.Contains(code.ToString(), StringComparison.Ordinal);
+            throw Is(StatusCode.Unauthenticated) ? new RpcException(new Status(StatusCode.Unauthenticated, reason)) : new EtcdException(
+                $"{_store.Name} ended the watch: {reason}", Is(StatusCode.PermissionDenied) ? StatusCode.PermissionDenied : StatusCode.Cancelled);
+        }
+
+        foreach (WatchedRevision revision in _assembler.Add(response))
+        {
+            Interlocked.Add(ref _queuedBytes, RevisionBytes + revision.Bytes);
+            await _revisions.Writer.WriteAsync(revision, _end.Token);
+        }
+
+        _hasResponded = true;
+        Volatile.Write(ref _heardAtMs, Environment.TickCount64);
+        while (IsFull)
+        {
+            await _popped.WaitAsync(_end.Token);
+        }
+
+        return response.CompactRevision == 0;
+    }
+
+    /// <summary>Asks for progress while a response is due, and breaks the watch if none comes. A member without a quorum stays silent.</summary>
+    private async Task MonitorAsync(IClientStreamWriter<WatchRequest> requests, CancellationTokenSource broken)
+    {
+        using PeriodicTimer ticks = new(ProgressPeriod);
+        while (await ticks.WaitForNextTickAsync(broken.Token))
+        {
+            if (_hasResponded && (IsFull || _assembler.Revision >= Volatile.Read(ref _expected)))
+            {
+                Volatile.Write(ref _heardAtMs, Environment.TickCount64);
+            }
+            else if (Environment.TickCount64 - Volatile.Read(ref _heardAtMs) > _store.Timeout.TotalMilliseconds)
+            {
+                await broken.CancelAsync();
+            }
+            else if (_hasResponded)
+            {
+                await requests.WriteAsync(new WatchRequest { ProgressRequest = new WatchProgressRequest() }, broken.Token);
+            }
+        }
+    }
+}

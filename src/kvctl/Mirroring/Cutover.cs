@@ -1,0 +1,120 @@
+using Grpc.Core;
+using RaftStore.Etcd;
+using RaftStore.Kvctl.Migration;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Mirroring;
+
+/// <summary>The result of comparing a mirror with its source.</summary>
+/// <param name="Revision">The source's revision that was compared.</param>
+/// <param name="Examples">Describes the first differences.</param>
+internal sealed record MirrorComparison(long Revision, long Keys, long Different, List<string> Examples);
+
+/// <summary>The steps that end a mirror: waiting, comparing and fencing.</summary>
+internal static class Cutover
+{
+    private const int MaxExamples = 10;
+
+    private static readonly TimeSpan PollPeriod = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>The source counts as idle after this long without a change.</summary>
+    private static readonly TimeSpan QuietTime = TimeSpan.FromSeconds(2);
+
+    /// <summary>Reads a checkpoint that must exist.</summary>
+    /// <exception cref="MirrorException">There is none.</exception>
+    public static async Task<(Checkpoint Checkpoint, ResponseHeader Header)> RequireAsync(Destination destination, CancellationToken cancellationToken) =>
+        await destination.ReadAsync(revision: 0, cancellationToken) is { Checkpoint.ModRevision: not 0 } found ? found : throw new MirrorException(
+            $"{destination.Store.Name} has no mirror of this prefix. Name the destination with --endpoints or --context, and give the mirror's --prefix",
+            ExitCode.NotFound);
+
+    /// <summary>Waits until the destination has every write that the source has acknowledged so far.</summary>
+    /// <returns>The source's revision when the wait began.</returns>
+    /// <exception cref="MirrorException">The mirror has not caught up in time.</exception>
+    public static async Task<long> CatchUpAsync(MirroredPrefix source, Destination destination, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        ResponseHeader target = await source.ProbeAsync(cancellationToken);
+        for (long endMs = Environment.TickCount64 + (long)timeout.TotalMilliseconds; ; await Task.Delay(PollPeriod, cancellationToken))
+        {
+            Checkpoint checkpoint = (await destination.ReadAsync(revision: 0, cancellationToken)).Checkpoint;
+            MirrorStatus.CheckSource(checkpoint, target with { Revision = long.MaxValue });
+            MirrorStatus status = new(destination.Prefix, checkpoint, TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds());
+            if (status.IsConsistent && checkpoint.Revision >= target.Revision)
+            {
+                return target.Revision;
+            }
+
+            if (Environment.TickCount64 >= endMs || checkpoint.IsPromoted || checkpoint.ForeignWrite is not null)
+            {
+                throw new MirrorException($"the mirror has not reached the source's revision {target.Revision}. It is {status.ToText()}", ExitCode.CheckFailed);
+            }
+        }
+    }
+
+    /// <summary>Compares the destination with the source at the checkpoint's revision. Both are snapshots, so writers and the mirror may keep running.
+    /// </summary>
+    /// <exception cref="MirrorException">The copy is incomplete, or the source is another cluster.</exception>
+    /// <exception cref="EtcdException">With <see cref="StatusCode.OutOfRange"/> if a snapshot was compacted.</exception>
+    public static async Task<MirrorComparison> CompareAsync(MirroredPrefix source, Destination destination, CancellationToken cancellationToken)
+    {
+        (Checkpoint checkpoint, ResponseHeader here) = await RequireAsync(destination, cancellationToken);
+        MirrorStatus.CheckSource(checkpoint, await source.ProbeAsync(cancellationToken));
+        if (checkpoint.State is MirrorState.Reset or MirrorState.Copying)
+        {
+            throw new MirrorException("the copy is not complete yet; kvctl mirror status shows its progress", ExitCode.CheckFailed);
+        }
+
+        (long keys, long different, List<string> examples) = (0, 0, []);
+        await foreach (ComparedKey pair in StoreKeyComparison.PairAsync(
+            source.ListAsync(source.Range.ToRequest() with { Revision = checkpoint.Revision }, cancellationToken),
+            destination.ListAsync(destination.Range.ToRequest() with { Revision = here.Revision }, cancellationToken), cancellationToken))
+        {
+            keys++;
+            string? how = pair.Left is null ? "only the destination has it" : pair.Right is null ? "only the source has it"
+                : !pair.HaveSameValue ? "its value differs" : (pair.Left.Lease == 0) != (pair.Right.Lease == 0) ? "it has a lease in only one cluster" : null;
+            if (how is not null && ++different <= MaxExamples)
+            {
+                examples.Add($"'{Escaper.Line(pair.Key.Span)}': {how}");
+            }
+        }
+
+        return new MirrorComparison(checkpoint.Revision, keys, different, examples);
+    }
+
+    /// <summary>Checks that nobody has changed the prefix since a revision, including the next two seconds.</summary>
+    /// <exception cref="MirrorException">Somebody has, or the source cannot tell in time.</exception>
+    public static async Task RequireIdleAsync(MirroredPrefix source, long after, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        await using IRevisionFeed changes = source.Watch(after, maxBytes: 0);
+        await Task.Delay(QuietTime, cancellationToken);
+        long current = (await source.ProbeAsync(cancellationToken)).Revision;
+        changes.Expect(current);
+        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        deadline.CancelAfter(timeout);
+        for (long seen = after; seen < current; changes.Pop())
+        {
+            await changes.WaitAsync(deadline.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            cancellationToken.ThrowIfCancellationRequested();
+            seen = changes.Peek() switch
+            {
+                { Events: [var change, ..] } => throw new MirrorException(
+                    $"something still writes to the source, such as '{Escaper.Line(change.Kv!.Key.Span)}'; an expiring lease counts too. "
+                    + "Nothing was promoted. Stop the writers, and run the same command again", ExitCode.CheckFailed),
+                { IsIncomplete: false } progress => progress.Number,
+                _ => throw new MirrorException("the source cannot tell whether its writers have stopped. Run the same command again", ExitCode.Unavailable),
+            };
+        }
+    }
+
+    /// <summary>Stops every mirror from writing, including one that is paused or cut off. The checkpoint gets shorter, so a full quota does not matter.
+    /// </summary>
+    /// <param name="acceptsIncomplete">Whether the copy may be incomplete.</param>
+    /// <exception cref="MirrorException">The copy is incomplete.</exception>
+    public static Task<Checkpoint> FenceAsync(Destination destination, bool acceptsIncomplete, CancellationToken cancellationToken) =>
+        destination.UpdateAsync((current, _) => current.State switch
+        {
+            MirrorState.Promoted => current,
+            MirrorState.Reset or MirrorState.Copying when !acceptsIncomplete => throw new MirrorException(
+                "the copy is incomplete: keys are missing or outdated. Let the mirror finish, restore a backup, or add --force to use the keys as they are"),
+            _ => current with { State = MirrorState.Promoting, Owner = null, Cursor = null, KeysLeft = null },
+        }, cancellationToken);
+}

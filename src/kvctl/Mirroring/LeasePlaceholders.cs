@@ -1,0 +1,143 @@
+using System.Numerics;
+using System.Security.Cryptography;
+using Grpc.Core;
+using RaftStore.Etcd;
+using RaftStore.Kvctl.Migration;
+
+namespace RaftStore.Kvctl.Mirroring;
+
+/// <summary>Stands in for the source's leases. A mirrored key must not expire in the destination, however long the mirror is down: its deletion arrives from
+/// the source. So the key is attached to a lease that never ends, and whose id records the original time to live. A promotion starts that time.</summary>
+/// <remarks>The source's lease ids cannot be kept, because the destination gives out the same ids. The id of a placeholder has bit 62 set, then 28 bits of a
+/// hash of the prefix, then 34 bits of the time to live in seconds.</remarks>
+internal sealed class LeasePlaceholders(Destination destination, IEnumerable<long> ttls)
+{
+    /// <summary>A placeholder's own time to live in seconds: 282 years, a little less than the maximum.</summary>
+    private const long Forever = 8_900_000_000;
+
+    private const int TtlBits = 34;
+    private const long TtlMask = (1L << TtlBits) - 1;
+
+    /// <summary>A time to live is rounded up to this many significant bits, which adds at most 6 %. So a prefix has fewer than 500 placeholders.</summary>
+    private const int SignificantBits = 5;
+
+    /// <summary>The number of leases that are looked up at the same time.</summary>
+    private const int Parallelism = 64;
+
+    private readonly long _tag = (1L << 62) | ((long)(BitConverter.ToUInt32(SHA256.HashData(destination.Prefix)) >> 4) << TtlBits);
+    private readonly SortedSet<long> _ttls = [.. ttls];
+    private readonly HashSet<long> _granted = [];
+
+    /// <summary>The times to live that have a placeholder, in seconds.</summary>
+    public long[] Ttls => [.. _ttls];
+
+    /// <summary>Grants the placeholders that keys of the source need.</summary>
+    /// <returns>The placeholder for each lease of these keys, and 0 for 0.</returns>
+    public async Task<Dictionary<long, long>> MapAsync(IEtcdClient source, IEnumerable<KeyValue> items, CancellationToken cancellationToken)
+    {
+        Dictionary<long, long> placeholders = new() { [0] = 0 };
+        foreach (long[] ids in items.Select(item => item.Lease).Where(id => id != 0).Distinct().Chunk(Parallelism))
+        {
+            LeaseTimeToLiveResponse[] leases = await Task.WhenAll(
+                ids.Select(id => source.CallAsync(EtcdMethods.LeaseTimeToLive, new LeaseTimeToLiveRequest { Id = id }, cancellationToken)));
+            foreach ((long id, LeaseTimeToLiveResponse lease) in ids.Zip(leases))
+            {
+                // In a chain of mirrors, the source's lease is a placeholder too. A lease that has ended gets the shortest time.
+                long ttl = lease.GrantedTtl == Forever ? id & TtlMask : RoundUp(Math.Max(1, lease.GrantedTtl));
+                placeholders[id] = await GrantAsync(Math.Min(ttl, Forever - 1), cancellationToken);
+            }
+        }
+
+        return placeholders;
+    }
+
+    /// <summary>Moves the keys from the placeholders to leases that expire, and revokes the placeholders. It may be repeated. No mirror may write any more.
+    /// </summary>
+    /// <returns>The number of keys that were moved.</returns>
+    public async Task<long> StartAsync(CancellationToken cancellationToken)
+    {
+        if (_ttls.Count == 0)
+        {
+            return 0;
+        }
+
+        long moved = 0;
+        Dictionary<long, long> leases = [];
+        await foreach (List<KeyValue> page in new KeyPager(destination.Store).PagesAsync(destination.Range.ToRequest(), cancellationToken))
+        {
+            foreach (IGrouping<long, KeyValue> keys in page.Where(item => (item.Lease & ~TtlMask) == _tag).GroupBy(item => item.Lease))
+            {
+                // A short lease may expire before the last page is done.
+                while (!leases.TryGetValue(keys.Key, out long lease) || !await TryMoveAsync(keys, lease, cancellationToken))
+                {
+                    LeaseGrantRequest grant = new() { Ttl = keys.Key & TtlMask };
+                    leases[keys.Key] = (await destination.Store.CallAsync(EtcdMethods.LeaseGrant, grant, cancellationToken)).Id;
+                }
+
+                moved += keys.Count();
+            }
+        }
+
+        foreach (long ttl in _ttls)
+        {
+            await TryAsync(destination.Store.CallAsync(EtcdMethods.LeaseRevoke, new LeaseRevokeRequest { Id = _tag | ttl }, cancellationToken));
+        }
+
+        return moved;
+    }
+
+    private static long RoundUp(long ttl)
+    {
+        long step = 1L << Math.Max(0, BitOperations.Log2((ulong)ttl) + 1 - SignificantBits);
+        return (ttl + step - 1) / step * step;
+    }
+
+    /// <returns>False if the call failed because the lease does not exist.</returns>
+    private static async Task<bool> TryAsync(Task call)
+    {
+        try
+        {
+#pragma warning disable VSTHRD003 // The caller has just started it.
+            await call;
+#pragma warning restore VSTHRD003
+            return true;
+        }
+        catch (EtcdException e) when (e.Code == StatusCode.NotFound)
+        {
+            return false;
+        }
+    }
+
+    /// <summary>Attaches keys to a lease, except those that a client has already replaced.</summary>
+    private Task<bool> TryMoveAsync(IEnumerable<KeyValue> keys, long lease, CancellationToken cancellationToken)
+    {
+        List<RequestOp> moves = [.. keys.Select(item => new RequestOp
+        {
+            RequestTxn = new TxnRequest
+            {
+                Compare = [new Compare { Key = item.Key, Target = CompareTarget.Lease, Lease = item.Lease }],
+                Success = [new RequestOp { RequestPut = new PutRequest { Key = item.Key, Lease = lease, IgnoreValue = true } }],
+            },
+        })];
+        return TryAsync(destination.Store.CallAsync(EtcdMethods.Txn, new TxnRequest { Success = Destination.Nest(moves) }, cancellationToken));
+    }
+
+    private async Task<long> GrantAsync(long ttl, CancellationToken cancellationToken)
+    {
+        try
+        {
+            if (!_granted.Contains(ttl))
+            {
+                await destination.Store.CallAsync(EtcdMethods.LeaseGrant, new LeaseGrantRequest { Id = _tag | ttl, Ttl = Forever }, cancellationToken);
+            }
+        }
+        catch (EtcdException e) when (e.Code == StatusCode.FailedPrecondition)
+        {
+            // An earlier run has granted it.
+        }
+
+        _granted.Add(ttl);
+        _ttls.Add(ttl);
+        return _tag | ttl;
+    }
+}

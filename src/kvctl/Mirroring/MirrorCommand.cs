@@ -1,0 +1,292 @@
+using Grpc.Core;
+using RaftStore.Etcd;
+using RaftStore.Kvctl.Migration;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+using static System.FormattableString;
+
+namespace RaftStore.Kvctl.Mirroring;
+
+/// <summary><c>mirror</c>: follows a prefix into another cluster. Its subcommands show, verify, promote and reset the copy.</summary>
+internal sealed class MirrorCommand
+{
+    private static readonly TimeSpan ReportPeriod = TimeSpan.FromSeconds(1);
+
+    /// <summary>A mirror that keeps up prints its status as text only at every this many reports.</summary>
+    private const int QuietReports = 10;
+
+    private readonly SourceOptions _source = new();
+
+    private readonly Option<string?> _prefix = new("--prefix")
+    {
+        Description = "The keys that begin with this; '' for all keys. Required.",
+        HelpName = "PREFIX",
+        Recursive = true,
+    };
+
+    private delegate Task<int> Handler(Session session, MirroredPrefix? source, Destination destination, CancellationToken cancellationToken);
+
+    private static long NowMs => TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
+
+    public static Command Create()
+    {
+        MirrorCommand mirror = new();
+        var split = new Option<bool>("--allow-split")
+        {
+            Description = "If the mirror must catch up by more than fits into one transaction (16 MiB), mark the destination incomplete and copy again, "
+                + "instead of stopping.",
+        };
+        var metrics = new Option<string?>("--metrics-listen") { Description = "Serve the lag to Prometheus here, without TLS or login.", HelpName = "URL" };
+        var command = new Command(
+            "mirror",
+            "Follows a prefix from the cluster in --from into the cluster in --endpoints or --context, until you stop it. It keeps each transaction whole, "
+            + "resumes exactly after a crash, and prints its lag. Exits with 3 if it needs a decision, for example because somebody else wrote to the copy.")
+        { mirror._prefix, split, metrics, mirror.CreateStatus(), mirror.CreateVerify(), mirror.CreatePromote(), mirror.CreateReset() };
+        foreach (Option option in mirror._source.All)
+        {
+            command.Options.Add(option);
+        }
+
+        return mirror.Handle(command, (session, source, destination, cancellationToken) =>
+        {
+            MirrorOptions options = new($"{Guid.NewGuid():n}", session.Parsed.GetValue(split)) { Note = line => session.Note($"mirror: {line}") };
+            return RunAsync(session, new PrefixMirror(Require(source), destination, options), destination.Prefix, session.Parsed.GetValue(metrics),
+                cancellationToken);
+        });
+    }
+
+    private static MirroredPrefix Require(MirroredPrefix? source) => source ?? throw new UsageException("name the source with --from or --from-context");
+
+    private static void Print(Session session, MirrorStatus status) => session.Print((session.IsJson ? status.ToJson() : status.ToText()) + "\n");
+
+    private static async Task<int> RunAsync(Session session, PrefixMirror mirror, byte[] prefix, string? metricsUrl, CancellationToken cancellationToken)
+    {
+        using MetricsListener? metrics = metricsUrl is null ? null : new MetricsListener(metricsUrl);
+        using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        Task reporting = Task.WhenAll(ReportAsync(), metrics?.RunAsync(() => Status().ToMetrics(), end.Token) ?? Task.CompletedTask);
+        try
+        {
+            await mirror.RunAsync(cancellationToken);
+        }
+        catch (OperationCanceledException) when (cancellationToken.IsCancellationRequested)
+        {
+            session.Note("mirror: stopped; the same command continues from the checkpoint");
+        }
+        finally
+        {
+            await end.CancelAsync();
+            await reporting.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await mirror.DisposeAsync();
+        }
+
+        return ExitCode.Ok;
+
+        MirrorStatus Status() => new(prefix, mirror.Status, NowMs);
+
+        async Task ReportAsync()
+        {
+            using PeriodicTimer ticks = new(ReportPeriod);
+            string? shown = null;
+            for (long tick = 1; await ticks.WaitForNextTickAsync(end.Token); tick++)
+            {
+                MirrorStatus status = Status();
+                if (session.IsJson || session.Io.IsOutputTerminal || status.State != shown || !status.IsConsistent || tick % QuietReports == 0)
+                {
+                    Print(session, status);
+                    shown = status.State;
+                }
+            }
+        }
+    }
+
+    private Command CreateStatus()
+    {
+        var maxLag = new Option<string?>("--max-lag") { Description = "Exit with 6 unless the copy is consistent and this recent.", HelpName = "DURATION" };
+        var wait = new Option<string?>("--wait")
+        {
+            Description = "First wait up to this long until the copy has every write that the source has acknowledged so far; else exit with 6. Needs --from.",
+            HelpName = "DURATION",
+        };
+        var command = new Command("status", "Shows a mirror's state and lag, from any machine. It reads the checkpoint in the destination. With --from, it "
+            + "also reads the source's revision. Exits with 1 if the prefix is not mirrored.")
+        { maxLag, wait };
+        return Handle(command, async (session, source, destination, cancellationToken) =>
+        {
+            TimeSpan? limit = session.Parsed.GetValue(maxLag) is { } lag ? Durations.Parse(maxLag.Name, lag) : null;
+            if (session.Parsed.GetValue(wait) is { } time)
+            {
+                await Cutover.CatchUpAsync(Require(source), destination, Durations.Parse(wait.Name, time), cancellationToken);
+            }
+
+            Checkpoint checkpoint = (await Cutover.RequireAsync(destination, cancellationToken)).Checkpoint;
+            try
+            {
+                if (source is not null && !checkpoint.IsPromoted)
+                {
+                    ResponseHeader there = await source.ProbeAsync(cancellationToken);
+                    MirrorStatus.CheckSource(checkpoint, there);
+                    checkpoint = checkpoint with { SourceRevision = there.Revision, ProbedAtMs = NowMs };
+                }
+            }
+            catch (EtcdException e) when (PrefixMirror.IsTransient(e))
+            {
+                session.Note($"mirror status: {e.Message}");
+                checkpoint = (await Cutover.RequireAsync(destination, cancellationToken)).Checkpoint;
+            }
+
+            MirrorStatus status = new(destination.Prefix, checkpoint, NowMs);
+            Print(session, status);
+            return limit is null || (status.IsConsistent && status.LagSeconds <= limit.Value.TotalSeconds) ? ExitCode.Ok : ExitCode.CheckFailed;
+        });
+    }
+
+    private Command CreateVerify() => Handle(
+        new Command("verify", "Compares every key of the copy with the source at the mirrored revision. Writers and the mirror may keep running. Exits with 6 "
+            + "if keys differ."),
+        async (session, source, destination, cancellationToken) =>
+        {
+            MirrorComparison result = await CompareAsync(session, Require(source), destination, cancellationToken);
+            session.Print(session.IsJson
+                ? Json.Write(json =>
+                {
+                    json.WriteNumber("revision", result.Revision);
+                    json.WriteNumber("keys", result.Keys);
+                    json.WriteNumber("different", result.Different);
+                }) + "\n"
+                : Invariant($"{TextFormat.Count(result.Keys, "key")} compared at the source's revision {result.Revision}; {result.Different} differ\n"));
+            return result.Different == 0 ? ExitCode.Ok : ExitCode.CheckFailed;
+        });
+
+    private static async Task<MirrorComparison> CompareAsync(
+        Session session, MirroredPrefix source, Destination destination, CancellationToken cancellationToken)
+    {
+        MirrorComparison result = await Cutover.CompareAsync(source, destination, cancellationToken);
+        result.Examples.ForEach(session.Note);
+        return result;
+    }
+
+    private Command CreatePromote()
+    {
+        var wait = new Option<string>("--wait")
+        {
+            Description = "With --from: how long to wait for the mirror to catch up.",
+            HelpName = "DURATION",
+            DefaultValueFactory = _ => "1m",
+        };
+        var force = new Option<bool>("--force") { Description = "Promote even if the copy is incomplete." };
+        var keep = new Option<bool>("--keep-revision")
+        {
+            Description = "Do not raise the destination's revision, and keep its history. Clients must then forget the source's revisions and fencing tokens.",
+        };
+        var command = new Command("promote", "Ends the mirror for good, so that clients can write to the copy. With --from, it first waits until the mirror "
+            + "has caught up, compares all keys, and checks that the writers have stopped. Without --from, writes that were not mirrored are lost. Keys with "
+            + "a lease begin to expire. The destination's revision is raised above the source's, and its whole history is compacted.")
+        { wait, force, keep };
+        return Handle(command, async (session, source, destination, cancellationToken) =>
+        {
+            Checkpoint checkpoint = (await Cutover.RequireAsync(destination, cancellationToken)).Checkpoint;
+            if (source is not null && !checkpoint.IsPromoted)
+            {
+                TimeSpan timeout = Durations.Parse(wait.Name, session.Parsed.GetValue(wait)!);
+                long revision = await Cutover.CatchUpAsync(source, destination, timeout, cancellationToken);
+                if (await CompareAsync(session, source, destination, cancellationToken) is { Different: > 0 and var different })
+                {
+                    throw new MirrorException($"nothing was promoted: the clusters differ in {TextFormat.Count(different, "key")}", ExitCode.CheckFailed);
+                }
+
+                await Cutover.RequireIdleAsync(source, revision, timeout, cancellationToken);
+            }
+
+            if (checkpoint.State != MirrorState.Promoted)
+            {
+                checkpoint = await Cutover.FenceAsync(destination, session.Parsed.GetValue(force), cancellationToken);
+                if (source is null)
+                {
+                    session.Note(Invariant($"the source's writes after {DateTimeOffset.FromUnixTimeMilliseconds(checkpoint.SyncedAtMs):u} may be missing"));
+                }
+
+                checkpoint = await FinishPromotionAsync(session, destination, checkpoint, session.Parsed.GetValue(keep), cancellationToken);
+            }
+
+            Print(session, new MirrorStatus(destination.Prefix, checkpoint, NowMs));
+            return ExitCode.Ok;
+        });
+    }
+
+    private static async Task<Checkpoint> FinishPromotionAsync(
+        Session session, Destination destination, Checkpoint fenced, bool keepsRevision, CancellationToken cancellationToken)
+    {
+        try
+        {
+            if (!keepsRevision)
+            {
+                long revision = await session.Client.Maintenance.BumpRevisionAsync(Math.Max(fenced.Revision, fenced.SourceRevision), cancellationToken);
+                session.Note($"revisions continue from {revision}, and all earlier ones are compacted");
+            }
+        }
+        catch (Client.RaftStoreException refused) when (refused.IsDenied)
+        {
+            throw new MirrorException(
+                "the mirror is fenced, but raising the revision needs the permission 'settings'. Run the command again with it, or add --keep-revision",
+                ExitCode.Denied);
+        }
+
+        if (await new LeasePlaceholders(destination, fenced.Ttls).StartAsync(cancellationToken) is > 0 and var leased)
+        {
+            session.Note($"{TextFormat.Count(leased, "key")} had a lease. Each expires after its time to live, unless a client writes it again");
+        }
+
+        return await destination.UpdateAsync(
+            (current, _) => current.IsPromoted
+                ? current with { State = MirrorState.Promoted, Ttls = [] } : throw new MirrorException("the checkpoint was reset during the promotion"),
+            cancellationToken);
+    }
+
+    private Command CreateReset() => Handle(
+        new Command("reset", "Allows the next mirror to replace the destination's keys with this prefix, from any source, and to delete the keys that its "
+            + "source lacks. Use it for a destination that has keys already, has diverged, or was promoted. It stops a running mirror."),
+        async (session, _, destination, cancellationToken) =>
+        {
+            Checkpoint reset = await destination.UpdateAsync(
+                (current, _) => Checkpoint.None with { ModRevision = current.ModRevision, Ttls = current.Ttls }, cancellationToken);
+            Print(session, new MirrorStatus(destination.Prefix, reset, NowMs));
+            return ExitCode.Ok;
+        });
+
+    /// <summary>Connects to both clusters, runs a handler, and turns its errors into a message and an exit code.</summary>
+    private Command Handle(Command command, Handler handler)
+    {
+        command.SetAction(isWrite: false, async (session, cancellationToken) =>
+        {
+            string text = session.Parsed.GetValue(_prefix) ?? throw new UsageException("give --prefix PREFIX, or --prefix '' for all keys");
+            byte[] prefix = Session.KeyBytes("prefix", text);
+            if (MirrorKeys.Contains(prefix))
+            {
+                throw new UsageException("the keys under __mirror/ are checkpoints, and cannot be mirrored");
+            }
+
+            using EtcdClient? source = _source.Connect(session);
+            using EtcdClient target = SourceOptions.ConnectDestination(session);
+            Destination destination = new(target, prefix);
+            try
+            {
+                return await handler(session, source is null ? null : new MirroredPrefix(source, prefix), destination, cancellationToken);
+            }
+            catch (Exception e) when (e is MirrorException or EtcdException)
+            {
+                (int code, string advice) = e switch
+                {
+                    MirrorException stop => (stop.ExitCode, ""),
+                    EtcdException { IsDenied: true } => (ExitCode.Denied, ". A mirror reads the prefix in the source (--from-user, --from-token-file or "
+                        + $"--from-cert). In the destination, it reads and writes the prefix and the key '{destination.CheckpointKey}'"),
+                    EtcdException { IsWrongCluster: true } => (ExitCode.ConditionFailed, ""),
+                    EtcdException { Code: StatusCode.OutOfRange } => (ExitCode.Unavailable, ". Let the mirror catch up, and run the same command again"),
+                    _ => (ExitCode.Unavailable, ""),
+                };
+                session.Note($"{command.FullName()["kvctl ".Length..]}: {e.Message}{advice}");
+                return code;
+            }
+        });
+        return command;
+    }
+}

@@ -1,0 +1,105 @@
+using RaftStore.Etcd;
+using RaftStore.Kvctl.Terminal;
+using static System.FormattableString;
+
+namespace RaftStore.Kvctl.Mirroring;
+
+/// <summary>A mirror's state and lag at one time, as text, JSON or Prometheus metrics.</summary>
+/// <param name="NowMs">The time, in Unix milliseconds.</param>
+internal sealed record MirrorStatus(byte[] Prefix, Checkpoint Checkpoint, long NowMs)
+{
+    /// <summary>After this time, a probe no longer tells the source's revision. The mirror probes every second.</summary>
+    private const long MaxProbeAgeMs = 5000;
+
+    public string State => Checkpoint switch
+    {
+        { ModRevision: 0 } => "starting",
+        { ForeignWrite: not null, IsPromoted: false } => "diverged",
+        _ => Checkpoint.State.ToString().ToLowerInvariant(),
+    };
+
+    /// <summary>Whether the destination's keys are the source's keys at one revision.</summary>
+    public bool IsConsistent => Checkpoint is { State: MirrorState.Following, ForeignWrite: null };
+
+    /// <summary>The source's revisions that are not mirrored yet, including those that change other prefixes; null if that is unknown.</summary>
+    public long? LagRevisions => HasLag && NowMs - Checkpoint.ProbedAtMs <= MaxProbeAgeMs ? Math.Max(0, Checkpoint.SourceRevision - Checkpoint.Revision) : null;
+
+    /// <summary>The destination has every write that is older than this. It grows while the source is unreachable or the mirror is down, because the source
+    /// may be taking writes. Null if nothing is being mirrored.</summary>
+    public double? LagSeconds => HasLag ? Math.Max(0, NowMs - Checkpoint.SyncedAtMs) / 1000.0 : null;
+
+    private bool HasLag => Checkpoint.State is MirrorState.Copying or MirrorState.Following;
+
+    /// <summary>Checks that a cluster continues the history that a checkpoint reflects.</summary>
+    /// <param name="source">From a linearizable read that began after the checkpoint's revision was reached.</param>
+    /// <exception cref="MirrorException">It does not.</exception>
+    public static void CheckSource(Checkpoint checkpoint, ResponseHeader source)
+    {
+        if (checkpoint.Source is { } id && id != $"{source.ClusterId:x16}")
+        {
+            throw new MirrorException($"the destination mirrors cluster {id}, but the source is cluster {source.ClusterId:x16}. Check --from. "
+                + $"If the source was restored or replaced, the destination may have newer data. {PrefixMirror.ChooseASide}");
+        }
+
+        if (source.Revision < checkpoint.Revision)
+        {
+            throw new MirrorException(
+                $"the source has gone back from revision {checkpoint.Revision} to {source.Revision}, so it has lost writes. {PrefixMirror.ChooseASide}");
+        }
+    }
+
+    /// <summary>One line, without a line break.</summary>
+    public string ToText()
+    {
+        string lag = LagRevisions is { } revisions
+            ? Invariant($"lag {TextFormat.Count(revisions, "revision")}, {LagSeconds:0.0} s")
+            : Invariant($"lag {LagSeconds:0.0} s; the source's revision is unknown, because the source is unreachable or the mirror is not working");
+        return State switch
+        {
+            "following" => Invariant($"following: consistent at the source's revision {Checkpoint.Revision}; {lag}"),
+            "copying" => $"copying: incomplete{(Checkpoint.KeysLeft is { } left ? $", {TextFormat.Count(left, "key")} left" : "")}; {lag}",
+            "diverged" => $"diverged: {Checkpoint.ForeignWrite}",
+            "promoting" => "promoting: no mirror can write any more. If kvctl mirror promote was interrupted, run it again",
+            "promoted" => Invariant($"promoted at the source's revision {Checkpoint.Revision}"),
+            "reset" => "reset: the next mirror replaces the keys",
+            _ => State,
+        };
+    }
+
+    /// <summary>One object on one line, without a line break.</summary>
+    public string ToJson() => Json.Write(json =>
+    {
+        json.WriteString("prefix", Prefix);
+        json.WriteString("state", State);
+        json.WriteBoolean("consistent", IsConsistent);
+        Json.WriteOptional(json, "source", Checkpoint.Source);
+        json.WriteNumber("revision", Checkpoint.Revision);
+        Json.WriteOptional(json, "lagRevisions", LagRevisions);
+        if (LagSeconds is { } seconds)
+        {
+            json.WriteNumber("lagSeconds", seconds);
+        }
+
+        Json.WriteOptional(json, "keysLeft", Checkpoint.KeysLeft);
+        Json.WriteOptional(json, "foreignWrite", Checkpoint.ForeignWrite);
+    });
+
+    /// <summary>Prometheus' text format. Unknown values are left out.</summary>
+    public string ToMetrics()
+    {
+        string label = new StringBuilder(Encoding.UTF8.GetString(Prefix)).Replace("\\", @"\\").Replace("\"", "\\\"").Replace("\n", @"\n").ToString();
+        (string Name, string Help, double? Value)[] gauges =
+        [
+            ("consistent", "1 if the destination equals the source at one revision.", IsConsistent ? 1 : 0),
+            ("lag_seconds", "The destination has every write that is older than this.", LagSeconds),
+            ("lag_revisions", "The source's revisions that are not mirrored yet. Absent while the source is unreachable.", LagRevisions),
+            ("revision", "The source's revision that the destination reflects.", Checkpoint.Revision),
+            ("keys_left", "The keys that are not copied yet.", Checkpoint.KeysLeft ?? 0),
+        ];
+        return string.Concat(
+            from gauge in gauges
+            where gauge.Value is not null
+            let name = "kvctl_mirror_" + gauge.Name
+            select Invariant($"# HELP {name} {gauge.Help}\n# TYPE {name} gauge\n{name}{{prefix=\"{label}\"}} {gauge.Value}\n"));
+    }
+}

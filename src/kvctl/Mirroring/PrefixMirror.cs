@@ -1,0 +1,518 @@
+using System.Runtime.CompilerServices;
+using Grpc.Core;
+using RaftStore.Etcd;
+using RaftStore.Kvctl.Migration;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Mirroring;
+
+/// <summary>The options of a mirror.</summary>
+/// <param name="Owner">An id that no other mirror process has.</param>
+/// <param name="AllowsSplit">Whether changes that do not fit into one transaction may make a complete copy incomplete for a while.</param>
+internal sealed record MirrorOptions(string Owner, bool AllowsSplit)
+{
+    /// <summary>The size up to which revisions are merged into one transaction, in bytes. The destination's other writes wait while it is applied.</summary>
+    public long BatchBytes { get; init; } = 2 * KeyPager.PageBytes;
+
+    /// <summary>The size of the largest transaction, in bytes: that of a log entry.</summary>
+    public long MaxTransactionBytes { get; init; } = Kv.HardLimits.MaxValueBytes;
+
+    public TimeProvider Clock { get; init; } = TimeProvider.System;
+
+    /// <summary>Receives what the operator should know.</summary>
+    public Action<string> Note { get; init; } = _ => { };
+}
+
+/// <summary>Follows a prefix into another cluster (ADR 36). Every transaction keeps one invariant: the destination's keys before the checkpoint's cursor equal
+/// the source's keys at the checkpoint's revision. Without a cursor, that holds for the whole prefix.</summary>
+/// <remarks>After any error, the mirror forgets what it has in memory, and continues from the stored checkpoint, as it does after a crash.</remarks>
+internal sealed class PrefixMirror(MirroredPrefix source, Destination destination, MirrorOptions options) : IAsyncDisposable
+{
+    /// <summary>What to do if the clusters have diverged.</summary>
+    public const string ChooseASide = "To keep the destination's keys, run kvctl mirror promote. To replace them with the source's, run kvctl mirror reset";
+
+    /// <summary>How often the source's revision is read. On an idle prefix, the checkpoint is written this often.</summary>
+    private const long ProbePeriodMs = 1000;
+
+    /// <summary>The most probes that wait to be reached. Further ones are dropped, which only overstates the lag.</summary>
+    private const int MaxProbes = 3600;
+
+    private static readonly TimeSpan IdleWait = TimeSpan.FromMilliseconds(250);
+
+    /// <summary>The pause after an error. It also lets <see cref="Destination.UpdateAsync"/> win against a busy mirror, even from another region.</summary>
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
+
+    private readonly KeyPager _pager = new(source.Store);
+    private readonly Queue<Probe> _probes = [];
+
+    /// <summary>The destination's revisions that this process wrote, and that the audit has not passed yet.</summary>
+    private readonly Queue<long> _written = [];
+
+    private LeasePlaceholders _leases = new(destination, []);
+    private IRevisionFeed? _changes;
+    private IRevisionFeed? _audit;
+    private Task<Probe>? _probing;
+    private volatile Probe _probe = new(0, 0);
+    private volatile Checkpoint _checkpoint = Checkpoint.None;
+    private bool _isOwner;
+
+    /// <summary>The source has no changes between the checkpoint's revision and this one.</summary>
+    private long _revision;
+    private long _auditedRevision;
+
+    /// <summary>The stored checkpoint, with the latest probe of the source. Thread-safe.</summary>
+    public Checkpoint Status => (_checkpoint, _probe) is var (stored, probe) && probe.AtMs > stored.ProbedAtMs
+        ? stored with { SourceRevision = probe.Revision, ProbedAtMs = probe.AtMs } : stored;
+
+    /// <summary>Whether another mirror, a promotion or a reset has taken the checkpoint from this mirror.</summary>
+    public bool IsFenced => _isOwner && _checkpoint.Owner != options.Owner;
+
+    private long NowMs => options.Clock.GetUtcNow().ToUnixTimeMilliseconds();
+
+    /// <summary>Whether a later attempt may succeed without a change to the command or to permissions.</summary>
+    public static bool IsTransient(EtcdException failure) =>
+        failure is { IsDenied: false, IsWrongCluster: false, Code: not (StatusCode.InvalidArgument or StatusCode.Unimplemented) };
+
+    /// <summary>Mirrors until cancellation. Once the prefix has a checkpoint, the mirror outlasts outages, overload and a full quota.</summary>
+    /// <exception cref="MirrorException">The mirror needs the operator, or has been fenced.</exception>
+    /// <exception cref="EtcdException">A store refuses permanently.</exception>
+    public async Task RunAsync(CancellationToken cancellationToken)
+    {
+        (string, long) reported = default;
+        while (true)
+        {
+            try
+            {
+                if (!await StepAsync(cancellationToken))
+                {
+                    using var idle = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+                    idle.CancelAfter(IdleWait);
+                    await _changes!.WaitAsync(idle.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+                }
+
+                cancellationToken.ThrowIfCancellationRequested();
+            }
+            catch (EtcdException e) when (IsTransient(e) && (_checkpoint.ModRevision != 0 || e.Code == StatusCode.Aborted))
+            {
+                if (e.Code != StatusCode.Aborted && reported != (e.Message, _checkpoint.ModRevision))
+                {
+                    options.Note($"retrying: {e.Message}");
+                    reported = (e.Message, _checkpoint.ModRevision);
+                }
+
+                await Task.Delay(RetryDelay, options.Clock, cancellationToken);
+            }
+        }
+    }
+
+    /// <summary>Does the next piece of work, without waiting for changes.</summary>
+    /// <returns>False if there was nothing to do.</returns>
+    public async Task<bool> StepAsync(CancellationToken cancellationToken)
+    {
+        try
+        {
+            if (_changes is not null)
+            {
+                return await AdvanceAsync(_changes, cancellationToken);
+            }
+
+            await LoadAsync(cancellationToken);
+            return true;
+        }
+        catch
+        {
+            await DisposeAsync();
+            throw;
+        }
+    }
+
+    /// <summary>Ends the watches. The next step reads the checkpoint again.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        await (_changes?.DisposeAsync() ?? default);
+        await (_audit?.DisposeAsync() ?? default);
+        (_changes, _audit, _probing) = (null, null, null);
+        _probes.Clear();
+        _written.Clear();
+    }
+
+    /// <summary>Reads the checkpoint, takes it over from any other mirror, and starts the watches.</summary>
+    private async Task LoadAsync(CancellationToken cancellationToken)
+    {
+        (Checkpoint stored, ResponseHeader here) = await destination.ReadAsync(revision: 0, cancellationToken);
+        _checkpoint = stored;
+        CheckOwnership(stored);
+        long startMs = NowMs;
+        ResponseHeader there = await source.ProbeAsync(cancellationToken);
+        CheckSource(stored, there, here);
+
+        // The audit needs the destination's history, which may have been compacted. This scan does not.
+        RangeRequest newer = destination.Range.ToRequest(keysOnly: true) with { Revision = here.Revision, MinModRevision = stored.ModRevision + 1 };
+        bool mayOverwrite = stored is { State: MirrorState.Reset, ModRevision: not 0 };
+        if (!mayOverwrite && await destination.ListAsync(newer, cancellationToken).FirstOrDefaultAsync(cancellationToken) is { } foreign)
+        {
+            throw stored.ModRevision != 0 ? await StopAtAsync(foreign, cancellationToken) : new MirrorException(
+                $"{destination.Store.Name} already has keys with this prefix, such as '{Escaper.Line(foreign.Key.Span)}'. "
+                + "To replace them with the source's, run kvctl mirror reset first", ExitCode.Usage);
+        }
+
+        Record(new Probe(there.Revision, startMs));
+        if (stored.Owner != options.Owner)
+        {
+            _checkpoint = await destination.UpdateAsync(Claim, cancellationToken);
+        }
+
+        (_isOwner, _revision, _auditedRevision) = (true, _checkpoint.Revision, _checkpoint.AuditedRevision);
+        _leases = new LeasePlaceholders(destination, _checkpoint.Ttls);
+        _audit = destination.Watch(after: _auditedRevision, maxBytes: 0);
+        _changes = source.Watch(after: _revision, options.MaxTransactionBytes);
+        _changes.Expect(there.Revision);
+
+        Checkpoint Claim(Checkpoint current, long revision)
+        {
+            CheckOwnership(current);
+            CheckSource(current, there with { Revision = long.MaxValue }, here);
+            return current.State != MirrorState.Reset ? current with { Owner = options.Owner } : StartCopy(current) with
+            {
+                Owner = options.Owner,
+                Source = $"{there.ClusterId:x16}",
+                Revision = there.Revision,
+                SyncedAtMs = startMs,
+                AuditedRevision = mayOverwrite ? revision : here.Revision,
+            };
+        }
+    }
+
+    private void CheckOwnership(Checkpoint stored)
+    {
+        if (stored.IsPromoted)
+        {
+            throw _isOwner
+                ? new MirrorException("the destination has been promoted, so this mirror is done", ExitCode.Ok)
+                : new MirrorException("the destination has been promoted, and its clients may have changed the keys. Check the direction. "
+                    + "To replace the destination's keys with the source's, run kvctl mirror reset");
+        }
+
+        if (IsFenced)
+        {
+            throw new MirrorException(stored.Owner is null ? "the checkpoint was reset or deleted, so this mirror stops" : "another mirror has taken over");
+        }
+
+        if (stored.ForeignWrite is { } write)
+        {
+            throw new MirrorException($"{write}. {ChooseASide}");
+        }
+    }
+
+    private void CheckSource(Checkpoint stored, ResponseHeader there, ResponseHeader here)
+    {
+        if (there.ClusterId == here.ClusterId)
+        {
+            throw new MirrorException(
+                $"{source.Store.Name} and {destination.Store.Name} are the same cluster; name the destination with --endpoints or --context", ExitCode.Usage);
+        }
+
+        MirrorStatus.CheckSource(stored, there);
+    }
+
+    private async Task<bool> AdvanceAsync(IRevisionFeed changes, CancellationToken cancellationToken)
+    {
+        await ProbeAsync(changes, cancellationToken);
+        if (!await AuditAsync(_audit!, cancellationToken))
+        {
+            await ResyncAsync(long.MaxValue, "the destination's history was compacted", hasLostAudit: true, cancellationToken);
+            return true;
+        }
+
+        if (changes.Peek() is { IsIncomplete: true } gap)
+        {
+            string reason = gap.Events.Count > 0 ? $"revision {gap.Number} is too large" : $"the source cannot replay the changes after revision {_revision}";
+            await ResyncAsync(gap.Number, reason, hasLostAudit: false, cancellationToken);
+            return true;
+        }
+
+        (Dictionary<ReadOnlyMemory<byte>, Event> batch, long last, bool isFull) = TakeBatch(changes);
+        if (batch.Count > 0)
+        {
+            await ApplyAsync(batch.Values, last, cancellationToken);
+        }
+        else
+        {
+            _revision = last;
+        }
+
+        // The changes go first, because the source's history is limited.
+        if (_checkpoint.Cursor is { } cursor && !isFull && _changes == changes && await TryCopyPageAsync(cursor, cancellationToken))
+        {
+            return true;
+        }
+
+        if (_probes.TryPeek(out Probe? reached) && reached.Revision <= _revision)
+        {
+            await CommitAsync(_checkpoint with { Revision = _revision }, [], cancellationToken);
+        }
+
+        return batch.Count > 0 || isFull;
+    }
+
+    /// <summary>Merges the next whole revisions, and keeps the last change of each key. Keys that are not copied yet are left to the copy.</summary>
+    private (Dictionary<ReadOnlyMemory<byte>, Event> Batch, long Revision, bool IsFull) TakeBatch(IRevisionFeed changes)
+    {
+        Dictionary<ReadOnlyMemory<byte>, Event> batch = new(KeyComparer.Instance);
+        (long last, long bytes, byte[]? cursor) = (_revision, 0, _checkpoint.Cursor);
+        for (; PeekUnlessFailed() is { } next; changes.Pop())
+        {
+            if (next.IsIncomplete || (bytes > 0 && bytes + next.Bytes > options.BatchBytes))
+            {
+                return (batch, last, IsFull: true);
+            }
+
+            foreach (Event change in next.Events.Where(change => cursor is null || change.Kv!.Key.Span.SequenceCompareTo(cursor) < 0))
+            {
+                batch[change.Kv!.Key] = change;
+            }
+
+            (last, bytes) = (next.Number, bytes + next.Bytes);
+        }
+
+        return (batch, last, IsFull: false);
+
+        // The last revisions of a source that has died must still be applied. The next step reports the failure.
+        WatchedRevision? PeekUnlessFailed()
+        {
+            try
+            {
+                return changes.Peek();
+            }
+            catch (EtcdException)
+            {
+                return null;
+            }
+        }
+    }
+
+    private async Task ApplyAsync(IReadOnlyCollection<Event> batch, long revision, CancellationToken cancellationToken)
+    {
+        Dictionary<long, long> leases = await _leases.MapAsync(source.Store, batch.Select(change => change.Kv!), cancellationToken);
+        List<RequestOp> operations = [.. batch.Select(change => change.Type == EventType.Delete
+            ? new RequestOp { RequestDeleteRange = new DeleteRangeRequest { Key = change.Kv!.Key } }
+            : KeyDiff.Put(change.Kv!, leases[change.Kv!.Lease]))];
+        if (await TryCommitAsync(_checkpoint with { Revision = revision }, operations, cancellationToken) is { } refusal)
+        {
+            await ResyncAsync(revision, refusal, hasLostAudit: false, cancellationToken);
+        }
+    }
+
+    /// <summary>Copies the next page at the revision that the copied keys have reached. So the copy needs no old history, however long it takes.</summary>
+    /// <returns>False if that revision has been compacted. The watch then either advances, or reports the gap.</returns>
+    private async Task<bool> TryCopyPageAsync(byte[] cursor, CancellationToken cancellationToken)
+    {
+        EtcdKeyRange range = source.Range with { Key = cursor };
+        RangeResponse page;
+        try
+        {
+            page = await _pager.ReadAsync(range.ToRequest() with { Revision = _revision }, cancellationToken);
+        }
+        catch (EtcdException e) when (e.Code == StatusCode.OutOfRange)
+        {
+            return false;
+        }
+
+        List<KeyValue> items = page.Kvs ?? [];
+        byte[]? end = page.More ? EtcdKeyRange.Successor(items[^1].Key) : null;
+        range = end is null ? range : range with { End = end };
+        KeyDiff diff = await DiffAsync(new[] { items }.ToAsyncEnumerable(), range, options.BatchBytes, cancellationToken);
+        Checkpoint next = (diff.Rest ?? end) is { } rest
+            ? _checkpoint with { Cursor = rest, KeysLeft = page.Count - items.Count(item => item.Key.Span.SequenceCompareTo(rest) < 0) }
+            : _checkpoint with { Cursor = null, KeysLeft = null, State = MirrorState.Following };
+        if (await TryCommitAsync(next with { Revision = _revision }, diff.Changes, cancellationToken) is { } refusal)
+        {
+            throw new MirrorException($"{refusal}. Give the destination the source's limits with kvctl settings");
+        }
+
+        return true;
+    }
+
+    /// <summary>Crosses a gap in the changes: compares both stores, and applies the difference in one transaction. Only if that is impossible, the copy starts
+    /// over.</summary>
+    /// <param name="revision">The source's revision to continue from. If it is not readable, the current revision is used.</param>
+    /// <param name="hasLostAudit">Whether the audit must continue from the destination's current revision.</param>
+    private async Task ResyncAsync(long revision, string reason, bool hasLostAudit, CancellationToken cancellationToken)
+    {
+        options.Note($"{reason}; comparing both clusters");
+        _auditedRevision = hasLostAudit ? (await destination.ProbeAsync(cancellationToken)).Revision : _auditedRevision;
+        long current = (await source.ProbeAsync(cancellationToken)).Revision;
+        bool isComplete = _checkpoint.State == MirrorState.Following;
+        string? refusal = isComplete ? await TryJumpAsync(Math.Min(revision, current)) : null;
+        if (refusal is not null && !options.AllowsSplit)
+        {
+            throw new MirrorException($"{reason}, and the difference cannot be applied atomically: {refusal}. The destination is still consistent at revision "
+                + $"{_checkpoint.Revision}. Add --allow-split to continue; the destination is then marked incomplete until it has caught up");
+        }
+
+        if (refusal is not null || !isComplete)
+        {
+            options.Note($"{refusal ?? reason}; the destination is incomplete until all keys are compared and copied");
+            await CommitAsync(StartCopy(_checkpoint) with { Revision = current }, [], cancellationToken);
+        }
+
+        await DisposeAsync();
+
+        async Task<string?> TryJumpAsync(long target)
+        {
+            KeyDiff diff;
+            try
+            {
+                IAsyncEnumerable<List<KeyValue>> pages = _pager.PagesAsync(source.Range.ToRequest() with { Revision = target }, cancellationToken);
+                diff = await DiffAsync(pages, source.Range, options.MaxTransactionBytes, cancellationToken);
+            }
+            catch (EtcdException e) when (e.Code == StatusCode.OutOfRange && target < current)
+            {
+                return await TryJumpAsync(current);
+            }
+
+            return diff.Rest is not null ? $"it exceeds {options.MaxTransactionBytes >> 20} MiB"
+                : await TryCommitAsync(_checkpoint with { Revision = target }, diff.Changes, cancellationToken);
+        }
+    }
+
+    private Checkpoint StartCopy(Checkpoint checkpoint) => checkpoint with { State = MirrorState.Copying, Cursor = source.Range.Key.ToArray() };
+
+    private Task<KeyDiff> DiffAsync(IAsyncEnumerable<List<KeyValue>> pages, EtcdKeyRange range, long maxBytes, CancellationToken cancellationToken)
+    {
+        IAsyncEnumerable<KeyValue> copies = destination.ListAsync(range.ToRequest(), cancellationToken);
+        return KeyDiff.OfAsync(StoreKeyComparison.PairAsync(ToCopiesAsync(pages, cancellationToken), copies, cancellationToken), maxBytes,
+            mirroredRevision: _checkpoint.State == MirrorState.Following ? _revision : 0);
+    }
+
+    /// <summary>The source's keys as the destination should have them.</summary>
+    private async IAsyncEnumerable<KeyValue> ToCopiesAsync(IAsyncEnumerable<List<KeyValue>> pages, [EnumeratorCancellation] CancellationToken cancellationToken)
+    {
+        await foreach (List<KeyValue> page in pages.WithCancellation(cancellationToken))
+        {
+            Dictionary<long, long> leases = await _leases.MapAsync(source.Store, page, cancellationToken);
+            foreach (KeyValue item in page.Where(item => !MirrorKeys.Contains(item.Key.Span)))
+            {
+                yield return item.Lease == 0 ? item : item with { Lease = leases[item.Lease] };
+            }
+        }
+    }
+
+    /// <returns>The reason if the transaction exceeds a limit of the destination; otherwise null.</returns>
+    private async Task<string?> TryCommitAsync(Checkpoint next, List<RequestOp> changes, CancellationToken cancellationToken)
+    {
+        try
+        {
+            await CommitAsync(next, changes, cancellationToken);
+            return null;
+        }
+        catch (EtcdException e) when (e is { Code: StatusCode.InvalidArgument, IsDenied: false })
+        {
+            int longest = changes.Select(change => change.RequestPut?.Value.Length ?? 0).Append(0).Max();
+            return $"{e.Message.TrimEnd('.')} ({TextFormat.Count(changes.Count, "operation")}; the longest value has {longest} bytes)";
+        }
+    }
+
+    private async Task CommitAsync(Checkpoint next, List<RequestOp> changes, CancellationToken cancellationToken)
+    {
+        Probe? reached = _probes.LastOrDefault(probe => probe.Revision <= next.Revision);
+        next = next with
+        {
+            SyncedAtMs = next.State == MirrorState.Following && reached is not null ? reached.AtMs : next.SyncedAtMs,
+            SourceRevision = _probe.Revision,
+            ProbedAtMs = _probe.AtMs,
+            AuditedRevision = _auditedRevision,
+            Ttls = _leases.Ttls,
+        };
+        _checkpoint = await destination.CommitAsync(next, changes, cancellationToken);
+        _revision = next.Revision;
+        _written.Enqueue(_checkpoint.ModRevision);
+        _audit!.Expect(_checkpoint.ModRevision);
+        while (_probes.TryPeek(out Probe? probe) && probe.Revision <= _revision)
+        {
+            _probes.Dequeue();
+        }
+    }
+
+    /// <summary>Reads the source's revision in the background, so that changes never wait for it.</summary>
+    private async Task ProbeAsync(IRevisionFeed changes, CancellationToken cancellationToken)
+    {
+        if (_probing is null && Math.Abs(NowMs - _probe.AtMs) >= ProbePeriodMs)
+        {
+            _probing = ReadAsync(_checkpoint with { Revision = _revision }, NowMs);
+        }
+
+        // A failure ends the watch, so it waits until the changes that have arrived are applied.
+        if (_probing is { IsCompleted: true } done && (done.IsCompletedSuccessfully || changes.Peek() is null))
+        {
+            _probing = null;
+#pragma warning disable VSTHRD003 // This object started it, and it is complete.
+            Record(await done);
+#pragma warning restore VSTHRD003
+            changes.Expect(_probe.Revision);
+        }
+
+        async Task<Probe> ReadAsync(Checkpoint reached, long startMs)
+        {
+            ResponseHeader header = await source.ProbeAsync(cancellationToken);
+            MirrorStatus.CheckSource(reached, header);
+            return new Probe(header.Revision, startMs);
+        }
+    }
+
+    private void Record(Probe probe)
+    {
+        _probe = probe;
+        if (_probes.Count < MaxProbes)
+        {
+            _probes.Enqueue(probe);
+        }
+    }
+
+    /// <summary>Checks the destination's changes that have arrived. A change is a mirror's if the checkpoint was written in the same revision.</summary>
+    /// <returns>False if the destination no longer has the history to tell.</returns>
+    private async Task<bool> AuditAsync(IRevisionFeed audit, CancellationToken cancellationToken)
+    {
+        for (; audit.Peek() is { } next; audit.Pop())
+        {
+            bool isOwn = false;
+            while (_written.TryPeek(out long written) && written <= next.Number)
+            {
+                isOwn = _written.Dequeue() == next.Number;
+            }
+
+            try
+            {
+                if (next.Events is [var first, ..] && !isOwn
+                    && (await destination.ReadAsync(next.Number, cancellationToken)).Checkpoint.ModRevision != next.Number)
+                {
+                    throw await StopAtAsync(first.Kv!, cancellationToken);
+                }
+            }
+            catch (EtcdException e) when (e.Code == StatusCode.OutOfRange)
+            {
+                return false;
+            }
+
+            if (next is { IsIncomplete: true, Events: [] })
+            {
+                return false;
+            }
+
+            _auditedRevision = next.Number;
+        }
+
+        return true;
+    }
+
+    /// <summary>Records a foreign write, so that the status shows it and no restart forgets it.</summary>
+    private async Task<MirrorException> StopAtAsync(KeyValue foreign, CancellationToken cancellationToken)
+    {
+        string write = $"somebody else changed '{Escaper.Line(foreign.Key.Span)}' in the destination, at its revision {foreign.ModRevision}";
+        _checkpoint = await destination.CommitAsync(_checkpoint with { ForeignWrite = write }, [], cancellationToken);
+        return new MirrorException($"{write}. {ChooseASide}");
+    }
+
+    /// <summary>The source had no revision above this one at this time.</summary>
+    private sealed record Probe(long Revision, long AtMs);
+}

@@ -1,0 +1,61 @@
+using RaftStore.Kvctl.Migration;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Mirroring;
+
+/// <summary>The options that name a mirror's source. The global options name the destination, and its credentials are never sent to the source.</summary>
+internal sealed class SourceOptions
+{
+    private const string PasswordVariable = "KVCTL_FROM_PASSWORD";
+
+    /// <summary>The limit for a response, in bytes. It bounds the mirror's memory, and leaves room for a value of the maximum length.</summary>
+    private const int MaxResponseBytes = 2 * Kv.HardLimits.MaxValueBytes;
+
+    private readonly Option<string?> _endpoints = Option("--from", "URL,…", "Client addresses of the source, separated by commas.");
+    private readonly Option<string?> _context = Option("--from-context", "NAME", "The source as a saved context, with its CA and its login.");
+    private readonly Option<string?> _caFile = Option("--from-cacert", "FILE", "The source's CA certificates. Default: those of --from-context, or --cacert.");
+    private readonly Option<string?> _certificate = Option("--from-cert", "FILE", "The client certificate for the source, in PEM.");
+    private readonly Option<string?> _key = Option("--from-key", "FILE", "The key of --from-cert.");
+    private readonly Option<string?> _user = Option("--from-user", "NAME", $"The user at the source. The password comes from {PasswordVariable}, or a prompt.");
+    private readonly Option<string?> _tokenFile = Option("--from-token-file", "FILE", "A file with a bearer token for the source. Default: the saved login.");
+
+    public IEnumerable<Option> All => [_endpoints, _context, _caFile, _certificate, _key, _user, _tokenFile];
+
+    /// <summary>Connects to the destination, which the global options name.</summary>
+    public static EtcdClient ConnectDestination(Session session) =>
+        Connect(session, session.Endpoints, EtcdCredentials.Of(session) with { ClusterId = EtcdCredentials.ParseClusterId(session.ClusterId) });
+
+    public static EtcdClient Connect(Session session, IReadOnlyList<Uri> endpoints, EtcdCredentials credentials) =>
+        new(endpoints, credentials with { MaxResponseBytes = MaxResponseBytes }, session.Timeout);
+
+    /// <summary>Connects to the source; null if none is named.</summary>
+    /// <exception cref="UsageException">An option is invalid.</exception>
+    public EtcdClient? Connect(Session session)
+    {
+        ParseResult parsed = session.Parsed;
+        (string? addresses, string? name) = (parsed.GetValue(_endpoints), parsed.GetValue(_context));
+        if (addresses is null && name is null)
+        {
+            return null;
+        }
+
+        var saved = ContextFile.Read(session.Io);
+        SavedContext? context = name is null ? null : addresses is null ? saved.Get(name) : throw new UsageException("give either --from or --from-context");
+        List<Uri> endpoints = GlobalOptions.ParseEndpoints(context is null ? "--from" : $"context {name}", context?.Endpoints ?? addresses!);
+        string? certificate = parsed.GetValue(_certificate);
+        EtcdCredentials credentials = new(
+            TlsFiles.Read((_caFile.Name, _certificate.Name, _key.Name), parsed.GetValue(_caFile) ?? context?.CaFile ?? session.CaFile, certificate,
+                parsed.GetValue(_key)),
+            parsed.GetValue(_user) is { } user ? $"{user}:{Credentials.Password(session.Io, $"Password of {user} at the source: ", PasswordVariable)}" : null)
+        {
+            Token = parsed.GetValue(_tokenFile) is { } path ? Credentials.ReadToken(_tokenFile.Name, path)
+                : certificate is null ? saved.TokenFor(endpoints) : null,
+            ClusterId = EtcdCredentials.ParseClusterId(context?.ClusterId),
+        };
+        return Connect(session, endpoints, credentials);
+    }
+
+    private static Option<string?> Option(string name, string helpName, string description) =>
+        new(name) { Description = description, HelpName = helpName, Recursive = true };
+}

@@ -1,0 +1,290 @@
+using RaftStore.Etcd;
+using RaftStore.Kvctl.Migration;
+using RaftStore.Kvctl.Mirroring;
+using static RaftStore.Kvctl.Tests.Mirroring.ModelStore;
+
+namespace RaftStore.Kvctl.Tests.Mirroring;
+
+/// <summary>The mirror between two model stores, with seeded writes, compactions, crashes, zombies, and lost or late requests. Its invariant is checked at
+/// every revision of the destination.</summary>
+public sealed class PrefixMirrorTests
+{
+    private const int Seeds = 24;
+
+    [Fact]
+    public async Task Mirror_SeededFaults_EveryRevisionOfTheCopyIsARevisionOfTheSource()
+    {
+        HashSet<string> covered = [];
+        for (int seed = 1; seed <= Seeds; seed++)
+        {
+            World world = new(seed, covered);
+            await world.DisturbAsync(steps: 150);
+            await world.ConvergeAsync();
+            await world.PromoteAsync();
+        }
+
+        Assert.Equal(
+            ["copy changed by the watch", "copy restarted", "gap crossed atomically", "large revision kept whole", "late request refused", "lease started",
+                "split refused", "zombie fenced"],
+            covered.Order(StringComparer.Ordinal));
+    }
+
+    [Theory]
+    [InlineData(false, false)]
+    [InlineData(false, true)]
+    [InlineData(true, false)]
+    [InlineData(true, true)]
+    public async Task Mirror_ForeignWrite_StopsUntilItIsReset(bool isDelete, bool isCompactedWhileDown)
+    {
+        World world = new(seed: 1, []);
+        world.From.Write(Put("p/kept", "1"));
+        PrefixMirror mirror = await world.ConvergeAsync();
+        world.To.OnRevision = () => { };
+        world.To.Write(isDelete ? Delete("p/kept") : Put("p/foreign", "1"));
+        if (isCompactedWhileDown)
+        {
+            world.To.Write(Put("other", "1"));
+            (world.To.CompactedRevision, mirror) = (world.To.Revision, world.Start());
+        }
+
+        Assert.Contains(isDelete ? "'p/kept'" : "'p/foreign'", await StopOfAsync(mirror), StringComparison.Ordinal);
+        Assert.Contains("kvctl mirror reset", await StopOfAsync(world.Start()), StringComparison.Ordinal);
+
+        await world.Destination.UpdateAsync((current, _) => Checkpoint.None with { ModRevision = current.ModRevision }, default);
+        await world.ConvergeAsync();
+    }
+
+    [Fact]
+    public async Task Mirror_OtherSourceOrKeysInTheDestination_ChangesNothing()
+    {
+        World world = new(seed: 1, []);
+        await world.ConvergeAsync();
+        long before = world.To.Revision;
+
+        Assert.Contains("the source is cluster 0000000000000003", await StopOfAsync(From(new ModelStore(3, new Random(1)))), StringComparison.Ordinal);
+        Assert.Contains("has gone back", await StopOfAsync(From(new ModelStore(1, new Random(1)))), StringComparison.Ordinal);
+        Assert.Contains("the same cluster", await StopOfAsync(From(world.To)), StringComparison.Ordinal);
+        Assert.Contains("already has keys", await StopOfAsync(From(world.From, "p/1")), StringComparison.Ordinal);
+        Assert.Equal(before, world.To.Revision);
+
+        PrefixMirror From(ModelStore store, string prefix = "p/") =>
+            new(new MirroredPrefix(store, Bytes(prefix)), new Destination(world.To, Bytes(prefix)), new MirrorOptions("other", AllowsSplit: true));
+    }
+
+    [Fact]
+    public void Status_SourceIsSilent_LagGrowsInSecondsAndIsUnknownInRevisions()
+    {
+        Checkpoint checkpoint = Checkpoint.None with
+        {
+            ModRevision = 5,
+            State = MirrorState.Following,
+            Revision = 7,
+            SourceRevision = 9,
+            SyncedAtMs = 1000,
+            ProbedAtMs = 2000,
+        };
+        MirrorStatus fresh = new(Bytes("a\"/"), checkpoint, NowMs: 2500);
+        MirrorStatus silent = fresh with { NowMs = 61_000 };
+
+        Assert.Equal("following: consistent at the source's revision 7; lag 2 revisions, 1.5 s", fresh.ToText());
+        Assert.Equal("""{"prefix":"a\"/","state":"following","consistent":true,"revision":7,"lagSeconds":60}""", silent.ToJson());
+        Assert.Contains("\nkvctl_mirror_lag_seconds{prefix=\"a\\\"/\"} 60\n", silent.ToMetrics(), StringComparison.Ordinal);
+        Assert.DoesNotContain("lag_revisions", silent.ToMetrics(), StringComparison.Ordinal);
+    }
+
+    private static async Task<string> StopOfAsync(PrefixMirror mirror) => (await Assert.ThrowsAsync<MirrorException>(async () =>
+    {
+        for (int step = 0; step < 100; step++)
+        {
+            try
+            {
+                await mirror.StepAsync(default);
+            }
+            catch (EtcdException e) when (e.Code == Grpc.Core.StatusCode.Aborted)
+            {
+                // The next step reads the checkpoint again.
+            }
+        }
+    })).Message;
+
+    /// <summary>Two stores, their writers and a clock. Odd seeds mirror <c>p/</c>, and even seeds all keys.</summary>
+    private sealed class World : TimeProvider
+    {
+        private const long MaxTransactionBytes = 1200;
+
+        private static readonly string[] Folders = ["A/", "__mirror/p/", "p/", "p/", "p/", "p/\u00ff", "q/"];
+
+        private readonly int _seed;
+        private readonly HashSet<string> _covered;
+        private readonly Random _random;
+        private readonly string _prefix;
+
+        /// <summary>When each revision of the source was written.</summary>
+        private readonly List<long> _writtenAtMs = [0];
+
+        private Checkpoint _last = Checkpoint.None;
+        private long _nowMs = 1;
+        private int _starts;
+        private bool _allowsSplit;
+        private string _note = "";
+
+        public World(int seed, HashSet<string> covered)
+        {
+            (_seed, _covered, _random, _prefix) = (seed, covered, new Random(seed), seed % 2 == 1 ? "p/" : "");
+            From = new ModelStore(1, _random) { OnRevision = () => _writtenAtMs.Add(_nowMs) };
+            To = new ModelStore(2, _random);
+            To.Write(Put("__mirror/a", "another mirror's"), Put(_prefix == "" ? "__mirror/z" : "q/1", "not the mirror's"));
+            To.OnRevision = CheckRevision;
+            Destination = new Destination(To, Bytes(_prefix));
+            From.Write(Enumerable.Range(0, 80).Select(_ => RandomPut()));
+        }
+
+        public ModelStore From { get; }
+
+        public ModelStore To { get; }
+
+        public Destination Destination { get; }
+
+        public override DateTimeOffset GetUtcNow() => DateTimeOffset.FromUnixTimeMilliseconds(_nowMs);
+
+        public PrefixMirror Start() => new(new MirroredPrefix(From, Bytes(_prefix)), Destination, new MirrorOptions($"{++_starts}", _allowsSplit)
+        {
+            BatchBytes = 400,
+            MaxTransactionBytes = MaxTransactionBytes,
+            Clock = this,
+            Note = line => _note = line,
+        });
+
+        public async Task DisturbAsync(int steps)
+        {
+            (From.FailureRate, To.FailureRate, From.OnCall, To.OnCall) = (0.02, 0.03, Disturb, Disturb);
+            List<PrefixMirror> mirrors = [];
+            for (int step = 0; step < steps; step++)
+            {
+                // An old mirror is either dead, or a zombie that continues later.
+                if (mirrors.Count == 0 || _random.Next(25) == 0)
+                {
+                    mirrors = [.. mirrors.TakeLast(_random.Next(2)), Start()];
+                }
+
+                Disturb();
+                PrefixMirror mirror = mirrors[_random.Next(4) == 0 ? 0 : ^1];
+                try
+                {
+                    await mirror.StepAsync(default);
+                }
+                catch (EtcdException e) when (PrefixMirror.IsTransient(e))
+                {
+                    // The next step tries again.
+                }
+                catch (MirrorException e) when (mirror.IsFenced || e.Message.Contains("--allow-split", StringComparison.Ordinal))
+                {
+                    _covered.Add(mirror.IsFenced ? "zombie fenced" : "split refused");
+                    _allowsSplit |= !mirror.IsFenced;
+                    mirrors.Remove(mirror);
+                }
+            }
+
+            (From.FailureRate, To.FailureRate, From.OnCall, To.OnCall) = (0, 0, () => { }, () => { });
+            Cover("late request refused", To.LateRefusals > 0);
+        }
+
+        /// <summary>Runs a new mirror without faults until it has caught up.</summary>
+        public async Task<PrefixMirror> ConvergeAsync()
+        {
+            _allowsSplit = true;
+            PrefixMirror mirror = Start();
+            for (int step = 0; step < 2 || mirror.Status is not { State: MirrorState.Following } status || status.Revision < From.Revision; step++)
+            {
+                Assert.True(step < 1000, $"seed {_seed}: the mirror does not catch up");
+                _nowMs += 300;
+                await mirror.StepAsync(default);
+            }
+
+            Assert.Equal(Contents(From, From.Revision), Contents(To, To.Revision));
+            Assert.Equal(0, (await Cutover.CompareAsync(new MirroredPrefix(From, Bytes(_prefix)), Destination, default)).Different);
+            return mirror;
+        }
+
+        /// <summary>Promotes the copy beside a running mirror. The source's later writes must not arrive, and no key may keep a lease that never ends.
+        /// </summary>
+        public async Task PromoteAsync()
+        {
+            PrefixMirror zombie = await ConvergeAsync();
+            Checkpoint fenced = await Cutover.FenceAsync(Destination, acceptsIncomplete: false, default);
+            From.Write(Put("p/late", "1"));
+            Assert.Contains("promoted", await StopOfAsync(zombie), StringComparison.Ordinal);
+            Assert.Contains("promoted", await StopOfAsync(Start()), StringComparison.Ordinal);
+
+            Cover("lease started", await new LeasePlaceholders(Destination, fenced.Ttls).StartAsync(default) > 0);
+            foreach ((string key, KeyValue copy) in To.At(To.Revision).Where(item => item.Value.Lease != 0))
+            {
+                long ttl = From.Leases[From.At(fenced.Revision)[key].Lease];
+                Assert.InRange(To.Leases[copy.Lease], ttl, ttl * 1.07);
+            }
+        }
+
+        private void Disturb()
+        {
+            _nowMs += _random.Next(1, 200);
+            Action? action = _random.Next(300) switch
+            {
+                < 40 => () => From.Write(Enumerable.Range(0, _random.Next(1, 5)).Select(_ => _random.Next(4) == 0 ? Delete(RandomKey()) : RandomPut())),
+                < 42 => () => From.Write(Enumerable.Range(0, _random.Next(20, 70)).Select(_ => RandomPut())),
+                < 44 => () => From.Write(Delete(RandomKey(), "p/5")),
+                < 46 => () => From.Revoke(From.Leases.Keys.FirstOrDefault(-1)),
+                < 49 => () => From.CompactedRevision = From.Revision,
+                < 50 => () => To.CompactedRevision = To.Revision,
+                < 60 => To.DeliverDelayed,
+                _ => null,
+            };
+            action?.Invoke();
+        }
+
+        private string RandomKey() => Folders[_random.Next(Folders.Length)] + _random.Next(60);
+
+        private RequestOp RandomPut()
+        {
+            long lease = _random.Next(4) == 0 ? 1 + (From.Revision / 10) : 0;
+            lease = lease == 0 || From.Leases.ContainsKey(lease) || (From.Revision % 10 < 2 && From.Leases.TryAdd(lease, 33 * lease)) ? lease : 0;
+            return Put(RandomKey(), $"{_random.Next(1000)}", lease);
+        }
+
+        private bool IsMirrored(string key) => key.StartsWith(_prefix, StringComparison.Ordinal) && !MirrorKeys.Contains(Bytes(key));
+
+        private string Contents(ModelStore store, long revision, byte[]? cursor = null) => string.Join(' ', store.At(revision)
+            .Where(item => IsMirrored(item.Key) && (cursor is null || item.Value.Key.Span.SequenceCompareTo(cursor) < 0))
+            .Select(item => $"{item.Key}={Text(item.Value.Value)}{(item.Value.Lease == 0 ? "" : "*")}"));
+
+        private void Cover(string situation, bool hasHappened)
+        {
+            if (hasHappened)
+            {
+                _covered.Add(situation);
+            }
+        }
+
+        private void CheckRevision()
+        {
+            Checkpoint now = Checkpoint.Parse(To.At(To.Revision)["__mirror/" + _prefix].Value.Span)!;
+            (string expected, string actual) = (Contents(From, now.Revision, now.Cursor), Contents(To, To.Revision, now.Cursor));
+            Assert.True(expected == actual, $"seed {_seed}: at revision {now.Revision} the source has\n{expected}\nbut the copy has\n{actual}");
+            Assert.Equal(To.At(2), To.At(To.Revision).Where(item => !IsMirrored(item.Key) && item.Key != "__mirror/" + _prefix));
+            Assert.True(now.Revision >= _last.Revision, $"seed {_seed}: the checkpoint went back");
+            Assert.Equal(now.State == MirrorState.Copying, now.Cursor is not null);
+            Assert.False(_last.IsPromoted && !now.IsPromoted, $"seed {_seed}: a mirror wrote after the promotion");
+            Assert.False(now.State == MirrorState.Following && now.Revision < From.Revision && _writtenAtMs[(int)now.Revision] < now.SyncedAtMs,
+                $"seed {_seed}: the lag is understated");
+
+            bool isRestart = _last.State == MirrorState.Following && now.State == MirrorState.Copying;
+            Assert.True(!isRestart || _allowsSplit, $"seed {_seed}: a complete copy became incomplete without permission");
+            bool hasChanged = actual != Contents(To, To.Revision - 1, now.Cursor);
+            bool isJump = hasChanged && _last.State == MirrorState.Following && now.State == MirrorState.Following;
+            Cover("copy restarted", isRestart);
+            Cover("copy changed by the watch", hasChanged && now.Cursor is { } cursor && cursor.AsSpan().SequenceEqual(_last.Cursor));
+            Cover("gap crossed atomically", isJump && _note.Contains("cannot replay", StringComparison.Ordinal));
+            Cover("large revision kept whole", isJump && _note.Contains("is too large", StringComparison.Ordinal));
+            (_last, _note) = (now, "");
+        }
+    }
+}
