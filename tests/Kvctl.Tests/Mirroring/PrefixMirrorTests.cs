@@ -55,6 +55,18 @@ public sealed class PrefixMirrorTests
     }
 
     [Fact]
+    public async Task Mirror_DeletedKeysAroundTheCheckpoints_KeepsTheCheckpoints()
+    {
+        World world = new(seed: 2, []);
+        await world.ConvergeAsync();
+        world.From.Write(Delete("\0", "\0"));
+
+        await world.ConvergeAsync();
+
+        Assert.Equal(["__mirror/", "__mirror/a", "__mirror/z"], world.To.At(world.To.Revision).Keys);
+    }
+
+    [Fact]
     public async Task Mirror_OtherSourceOrKeysInTheDestination_ChangesNothing()
     {
         World world = new(seed: 1, []);

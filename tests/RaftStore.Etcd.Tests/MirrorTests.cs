@@ -1,0 +1,35 @@
+using Grpc.Core;
+using static RaftStore.TestKit.EtcdCaller;
+
+namespace RaftStore.Etcd.Tests;
+
+/// <summary><c>kvctl mirror</c> between real nodes. The integration suite <c>Cells</c> has the faults, the sizes and the documented procedures.</summary>
+public sealed class MirrorTests
+{
+    [Fact]
+    public async Task Mirror_LongestTransaction_ArrivesInOneRevision()
+    {
+        using TestCluster from = await TestCluster.StartAsync(1);
+        using TestCluster to = await TestCluster.StartAsync(1);
+        using EtcdCaller source = new(new Uri(from.Nodes[0].ClientAddress));
+        using EtcdCaller target = new(new Uri(to.Nodes[0].ClientAddress));
+        using ServerProcess mirror = ServerProcess.StartProgram([ServerProgram.DotnetPath, ServerProgram.KvctlPath,
+            "mirror", "--from", from.Nodes[0].ClientAddress, "--endpoints", to.Nodes[0].ClientAddress, "--prefix", "p/"]);
+        await Eventually.HoldsAsync("the mirror follows", () => Task.FromResult(mirror.Output.Contains("following")), () => mirror.Output);
+
+        // 4 MiB leave no room for the checkpoint under the usual limit.
+        const int Longest = (1 << 20) + 32;
+        Assert.Equal(StatusCode.InvalidArgument, (await source.RefusalAsync(EtcdMethods.Txn, FourPuts(Longest + 16))).Code);
+        await source.CallAsync(EtcdMethods.Txn, FourPuts(Longest));
+
+        await Eventually.HoldsAsync("the keys arrive", async () => (await target.ListAsync("p/")).Count > 0, () => mirror.Output);
+        Assert.Equal(4, Assert.Single((await target.ListAsync("p/")).Kvs!.CountBy(item => item.ModRevision)).Value);
+        mirror.Signal(Signals.Terminate);
+        Assert.Equal(0, await mirror.ExitCodeAsync());
+    }
+
+    private static TxnRequest FourPuts(int valueBytes) => new()
+    {
+        Success = [.. Enumerable.Range(0, 4).Select(i => new RequestOp { RequestPut = new() { Key = Bytes($"p/{i}"), Value = new byte[valueBytes] } })],
+    };
+}
