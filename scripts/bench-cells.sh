@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Measures what a node and a mirror need, in several clusters of three nodes on
-# this machine: idle, and with 100 puts per second to each cluster. Prints the
-# table of docs/capacity.md in a minute. Nothing else should run meanwhile.
+# this machine: idle, and with up to 100 puts per second to each cluster. Prints
+# the table of docs/capacity.md in a minute. Nothing else should run meanwhile.
 #
 #   scripts/bench-cells.sh [CELLS]
 #
@@ -17,7 +17,7 @@ if [[ ${1:-} == -h || ${1:-} == --help ]]; then
   exit 0
 fi
 
-readonly PERIOD=15
+readonly PERIOD=12
 cells=${1:-5} base=${BASE_PORT:-21000} native=$(native_dir "$(host_arch)")
 server=${RAFTSTORE:-$native/raftstore} kvctl=${KVCTL:-$native/kvctl}
 [[ $cells =~ ^([2-9]|[1-9][0-9])$ ]] || die "$USAGE" "CELLS must be a number from 2 to 99, not '$cells'."
@@ -31,13 +31,17 @@ url() { echo "http://127.0.0.1:$((base + 10 * $1 + ${2:-1}))"; }
 # The CPU time of processes, in clock ticks.
 ticks() { for pid; do cat "/proc/$pid/stat"; done | awk '{ sum += $14 + $15 } END { print sum }'; }
 
+# The revision of the first cluster.
+revision() { curl -fsS "$(url 0)/v1/status" | grep -o '"revision": *[0-9]*' | sed -n '1s/[^0-9]//gp'; }
+
 # row LABEL DISK_MIB PID...: prints the averages of the processes over one period.
 row() {
-  local label=$1 disk=$2 before used pid
+  local label=$1 disk=$2 before used puts pid
   shift 2
-  before=$(ticks "$@")
+  puts=$(revision) before=$(ticks "$@")
   sleep $PERIOD
   used=$(($(ticks "$@") - before))
+  label+=" | $((($(revision) - puts) / PERIOD))"
   for pid; do
     cat "/proc/$pid/status"
     echo "Files: $(find "/proc/$pid/fd" -mindepth 1 | wc -l)"
@@ -61,16 +65,18 @@ for ((cell = 0; cell < cells; cell++)); do
   curl -fs -o /dev/null --retry 30 --retry-delay 1 --retry-all-errors -X PUT -d 1 "$(url "$cell")/v1/kv/ready"
 done
 
-echo "| process | resident memory | of that, private | millicores | threads | open files | disk |"
-echo "| --- | ---: | ---: | ---: | ---: | ---: | ---: |"
+echo "| process | puts/s | resident memory | of that, private | millicores | threads | open files | disk |"
+echo "| --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: |"
 row "an idle node" "$(disk)" "${nodes[@]}"
 for ((cell = 0; cell < cells; cell++)); do
-  curl -fsS --rate 100/s -X PUT -d "$(printf '%0100d' 0)" "$(url "$cell")/v1/kv/cell$cell/[1-100000]" >/dev/null &
-  others+=($!)
+  for client in 1 2 3 4 5; do
+    curl -fsS --rate 20/s -X PUT -d "$(printf '%0100d' 0)" "$(url "$cell")/v1/kv/cell$cell/$client-[1-100000]" >/dev/null &
+    others+=($!)
+  done
 done
 
-row "a node at 100 puts/s" "$(disk)" "${nodes[@]}"
+row "a lightly loaded node" "$(disk)" "${nodes[@]}"
 "$kvctl" mirror --from "$(url 0)" --endpoints "$(url 1)" --prefix cell0/ >/dev/null &
 others+=($!)
 sleep 3
-row "a mirror at 100 puts/s" 0 "${others[-1]}"
+row "a mirror" 0 "${others[-1]}"

@@ -31,6 +31,8 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
     /// <summary>What to do if the clusters have diverged.</summary>
     public const string ChooseASide = "To keep the destination's keys, run kvctl mirror promote. To replace them with the source's, run kvctl mirror reset";
 
+    private const string RaiseTheLimits = "Give the destination the source's limits, such as valueBytesMax, with kvctl settings";
+
     /// <summary>How often the source's revision is read. On an idle prefix, the checkpoint is written this often.</summary>
     private const long ProbePeriodMs = 1000;
 
@@ -327,7 +329,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
             : _checkpoint with { Cursor = null, KeysLeft = null, State = MirrorState.Following };
         if (await TryCommitAsync(next with { Revision = _revision }, diff.Changes, cancellationToken) is { } refusal)
         {
-            throw new MirrorException($"{refusal}. Give the destination the source's limits with kvctl settings");
+            throw new MirrorException($"{refusal}. {RaiseTheLimits}");
         }
 
         return true;
@@ -399,6 +401,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
     }
 
     /// <returns>The reason if the transaction exceeds a limit of the destination; otherwise null.</returns>
+    /// <exception cref="MirrorException">A smaller transaction would be refused too.</exception>
     private async Task<string?> TryCommitAsync(Checkpoint next, List<RequestOp> changes, CancellationToken cancellationToken)
     {
         try
@@ -408,8 +411,12 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
         }
         catch (EtcdException e) when (e is { Code: StatusCode.InvalidArgument, IsDenied: false })
         {
-            int longest = changes.Select(change => change.RequestPut?.Value.Length ?? 0).Append(0).Max();
-            return $"{e.Message.TrimEnd('.')} ({TextFormat.Count(changes.Count, "operation")}; the longest value has {longest} bytes)";
+            int[] lengths = [0, .. changes.Select(change => change.RequestPut?.Value.Length ?? 0)];
+            string refusal = $"{e.Message.TrimEnd('.')} ({TextFormat.Count(changes.Count, "operation")}; the longest value has {lengths.Max()} bytes)";
+
+            // Splitting cannot help if one key or value is too long.
+            bool isItem = e.Message.Contains("request is too large", StringComparison.Ordinal) && lengths.Sum() - lengths.Max() <= options.BatchBytes;
+            return isItem ? throw new MirrorException($"{refusal}. {RaiseTheLimits}") : refusal;
         }
     }
 
