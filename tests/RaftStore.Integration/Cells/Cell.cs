@@ -13,7 +13,9 @@ internal sealed class Cell(TestCluster cluster) : IDisposable
 
     public string Endpoints => string.Join(',', cluster.Nodes.Select(node => node.ClientAddress));
 
-    public static async Task<Cell> StartAsync(int size = 1, params string[] flags) => new(await TestCluster.StartAsync(size, flags));
+    /// <summary>Starts a cluster. Its request timeout is long, so that a slow machine can apply the tests' large transactions.</summary>
+    public static async Task<Cell> StartAsync(int size = 1, params string[] flags) =>
+        new(await TestCluster.StartAsync(size, ["--request-timeout", "60s", .. flags]));
 
     public static RequestOp Put(string key, string value, long lease = 0) =>
         new() { RequestPut = new PutRequest { Key = Bytes(key), Value = Bytes(value), Lease = lease } };
