@@ -63,7 +63,8 @@ internal sealed class MirrorCommand
     {
         using MetricsListener? metrics = metricsUrl is null ? null : new MetricsListener(metricsUrl);
         using var end = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        Task reporting = Task.WhenAll(ReportAsync(), metrics?.RunAsync(() => Status().ToMetrics(), end.Token) ?? Task.CompletedTask);
+        Task reporting = Task.WhenAll(
+            ReportAsync(), mirror.RefreshStatusAsync(end.Token), metrics?.RunAsync(() => Status().ToMetrics(), end.Token) ?? Task.CompletedTask);
         try
         {
             await mirror.RunAsync(cancellationToken);

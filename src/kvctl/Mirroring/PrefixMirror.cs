@@ -107,6 +107,27 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
         }
     }
 
+    /// <summary>Keeps <see cref="Status"/> current while a long step, such as a comparison, delays the regular probes. Runs until cancellation.</summary>
+    public async Task RefreshStatusAsync(CancellationToken cancellationToken)
+    {
+        using PeriodicTimer ticks = new(TimeSpan.FromMilliseconds(ProbePeriodMs), options.Clock);
+        while (await ticks.WaitForNextTickAsync(cancellationToken))
+        {
+            try
+            {
+                long startMs = NowMs;
+                if (_changes is not null && startMs - _probe.AtMs > 2 * ProbePeriodMs)
+                {
+                    _probe = new Probe((await source.ProbeAsync(cancellationToken)).Revision, startMs);
+                }
+            }
+            catch (EtcdException)
+            {
+                // The status shows that the probe is old, and the next step reports the error.
+            }
+        }
+    }
+
     /// <summary>Does the next piece of work, without waiting for changes.</summary>
     /// <returns>False if there was nothing to do.</returns>
     public async Task<bool> StepAsync(CancellationToken cancellationToken)
@@ -422,12 +443,13 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
 
     private async Task CommitAsync(Checkpoint next, List<RequestOp> changes, CancellationToken cancellationToken)
     {
+        Probe latest = _probe;
         Probe? reached = _probes.LastOrDefault(probe => probe.Revision <= next.Revision);
         next = next with
         {
             SyncedAtMs = next.State == MirrorState.Following && reached is not null ? reached.AtMs : next.SyncedAtMs,
-            SourceRevision = _probe.Revision,
-            ProbedAtMs = _probe.AtMs,
+            SourceRevision = latest.Revision,
+            ProbedAtMs = latest.AtMs,
             AuditedRevision = _auditedRevision,
             Ttls = _leases.Ttls,
         };
