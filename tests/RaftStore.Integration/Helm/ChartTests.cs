@@ -119,7 +119,7 @@ public sealed class ChartTests : IAsyncDisposable
         await UpgradeAsync("readReplicas.count=3");
         await HasMembersAsync("replicas' zones", "a b c", member => member["readReplica"] is null ? null : (string?)member["zone"]);
         await _kubernetes.RunAsync("kubectl wait pdb/raftstore --for='jsonpath={.status.expectedPods}=3'");
-        string[] throughReplicas = ["--endpoints", $"https://raftstore-read.{TestKubernetes.Namespace}.svc:7400"];
+        string[] throughReplicas = ["--endpoints", $"https://raftstore-read.{TestKubernetes.Namespace}.svc:7400", "--timeout", "30s"];
         await KvctlAsync(0, ["put", "k", "kept", .. throughReplicas]);
         Assert.Equal("kept", await KvctlAsync(0, ["get", "k", .. throughReplicas]));
 
