@@ -45,6 +45,9 @@ public sealed record NodeStatus(
     /// <summary>True while this node's automatic backups are failing; otherwise absent. <see cref="BackupStatus.LastError"/> has the reason.</summary>
     public bool? BackupsFailing { get; init; }
 
+    /// <summary>The five clients with the most requests in this node's fair queues; absent if nobody waits. Needs the permission <c>metrics</c>.</summary>
+    public IReadOnlyList<QueuedClient>? Queued { get; init; }
+
     /// <summary>True while a log write has been pending for the maximum election timeout; otherwise absent.</summary>
     public bool? DiskStuck { get; init; }
 
@@ -54,6 +57,12 @@ public sealed record NodeStatus(
     /// <summary>The node's <c>--leader-priority</c>; absent if it is 0.</summary>
     public int? LeaderPriority { get; init; }
 }
+
+/// <summary>A client whose requests wait for their fair share of an overloaded node.</summary>
+/// <param name="Client"><c>account NAME</c>, or <c>address IP</c> for a client without an account.</param>
+/// <param name="Level">The priority level: <c>writes</c>, <c>reads</c>, <c>scans</c> or <c>operators</c>.</param>
+/// <param name="Waiting">The number of waiting requests.</param>
+public sealed record QueuedClient(string Client, string Level, int Waiting);
 
 /// <summary>A node's client connections.</summary>
 /// <param name="Open">How many are open.</param>

@@ -180,6 +180,12 @@ internal sealed record ServerSettings(FlagSet Flags)
     public long BackupBytesPerSecond { get; } = Flags.Size("backup-rate", 16 * MiB, 64 * KiB, TiB,
         "Bytes per second at which a full backup is written and read back. Changes are archived at up to four times this rate.");
 
+    public int QueueDelayTargetMs { get; init; } = Flags.Duration("queue-delay-target", 20, 1, Minute,
+        "Under overload, how much delay the requests in flight may add to a newcomer's. The others wait in fair queues. A higher value favours throughput.");
+
+    public bool DisablesFairQueuing { get; init; } = Flags.Switch("disable-fair-queuing",
+        "Serves requests in order of arrival, even under overload. One greedy client can then slow down all others.");
+
     public int RequestsPerSecond { get; init; } = Flags.Number("rate-limit", 0, 0, Million,
         "Requests per second of one client: a user or token, or an address without one. Further requests get 429. 0 means no limit.");
 

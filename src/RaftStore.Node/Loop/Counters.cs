@@ -13,6 +13,8 @@ internal sealed class Counters
 
     public long AppliedEntries { get; set; }
 
+    public long ApplyTimeUs { get; set; }
+
     public long ConfirmedReads { get; set; }
 
     public long ReadRounds { get; set; }

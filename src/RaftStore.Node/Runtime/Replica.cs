@@ -69,6 +69,9 @@ public sealed class Replica
     /// <summary>The counters since the start.</summary>
     public NodeCounters Counters => _counters.Read(_inputs.Waiters);
 
+    /// <summary>The total time spent applying entries, in microseconds. It includes waits for the store's lock and for a processor.</summary>
+    public long ApplyTimeUs => _counters.ApplyTimeUs;
+
     /// <summary>How many snapshots this replica has taken and installed since its start. Event loop only.</summary>
     internal (long Taken, long Installed) Snapshots => (_counters.SnapshotsTaken, _counters.SnapshotsInstalled);
 

@@ -127,7 +127,9 @@ internal sealed class Applier
             }
         }
 
-        _appliedUs += _microseconds() - startUs;
+        long nowUs = _microseconds();
+        _appliedUs += nowUs - startUs;
+        _counters.ApplyTimeUs += nowUs - (endUs - SliceUs);
         return isReplaced || Last != before;
     }
 

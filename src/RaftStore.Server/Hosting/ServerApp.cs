@@ -6,6 +6,7 @@ using RaftStore.Server.Connections;
 using RaftStore.Services.Accounts;
 using RaftStore.Services.Audit;
 using RaftStore.Services.Backup;
+using RaftStore.Services.Fairness;
 using RaftStore.Services.Inspection;
 using RaftStore.Services.Leases;
 using RaftStore.Services.Limits;
@@ -77,6 +78,7 @@ internal static class ServerApp
     private static void AddServices(IServiceCollection services, ServerSettings settings, ILoggerFactory loggers)
     {
         services.AddSingleton<ClientLimits>();
+        services.AddSingleton<FairQueuing>();
         services.AddSingleton<Authorizer>();
         services.AddSingleton<PasswordHashing>();
         services.AddSingleton<Authenticator>();

@@ -2,6 +2,7 @@ using Microsoft.AspNetCore.Connections.Features;
 using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Server.Connections;
 using RaftStore.Services.Audit;
+using RaftStore.Services.Fairness;
 using RaftStore.Services.Limits;
 
 namespace RaftStore.Server.Middleware;
@@ -10,7 +11,7 @@ namespace RaftStore.Server.Middleware;
 /// <param name="log">Null without <c>--audit-log</c>.</param>
 internal sealed class AccessControlMiddleware(
     RequestDelegate next, RequestAuthenticator authenticator, Authorizer permissions, ClientLimits limits, UnauthenticatedStreamLimiter streams,
-    AuditLog? log = null) : GuardMiddleware(next)
+    FairQueuing fairness, AuditLog? log = null) : GuardMiddleware(next)
 {
     /// <inheritdoc/>
     protected override async ValueTask<Problem?> CheckAsync(HttpContext context, ApiRequest request)
@@ -28,7 +29,7 @@ internal sealed class AccessControlMiddleware(
             (caller, problem) = (caller with { Refusal = problem }, null);
         }
 
-        request.Caller = caller;
+        (request.Caller, request.Fairness) = (caller, fairness);
         if (log is null || request.Policy.IsUnmetered)
         {
             return problem;

@@ -1,5 +1,6 @@
 using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Services.Audit;
+using RaftStore.Services.Fairness;
 
 namespace RaftStore.Server.Middleware;
 
@@ -16,6 +17,9 @@ internal sealed record ApiRequest(RequestTarget Target, EndpointPolicy Policy)
 
     /// <summary>Who sent the request.</summary>
     public Caller Caller { get; set; }
+
+    /// <summary>Gives a long response its turns; null until the caller is known.</summary>
+    public FairQueuing? Fairness { get; set; }
 
     /// <summary>The idempotency key and the fence from the headers; null if there are none.</summary>
     public WriteGuard? Guard { get; set; }

@@ -26,7 +26,8 @@ internal sealed class RequestAuthenticator(Authenticator authenticator, Authoriz
     public ValueTask<(Caller Caller, Problem? Problem)> IdentifyAsync(HttpContext context, ApiRequest request)
     {
         // Avoid context.Connection, which allocates an object that would stay in memory for as long as a watch is open.
-        Caller anonymous = new(0, null, context.Features.Get<IHttpConnectionFeature>()?.RemoteIpAddress);
+        IHttpConnectionFeature? connection = context.Features.Get<IHttpConnectionFeature>();
+        Caller anonymous = new(0, null, connection?.RemoteIpAddress) { Port = connection?.RemotePort ?? 0 };
         if (request.Permission == RequiredPermission.None)
         {
             return new((anonymous, null));

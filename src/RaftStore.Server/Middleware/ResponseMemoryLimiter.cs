@@ -1,6 +1,7 @@
 using RaftStore.Cluster.Limits;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Server.Connections;
+using RaftStore.Services.Fairness;
 
 namespace RaftStore.Server.Middleware;
 
@@ -58,6 +59,24 @@ internal static class ResponseMemoryLimiter
     /// <summary>Flushes once enough bytes are buffered, and waits if the client is slow to read.</summary>
     /// <returns>False if the client has disconnected.</returns>
     public static ValueTask<bool> SendAsync(this PipeWriter writer) => writer.UnflushedBytes < SendBytes ? ValueTask.FromResult(true) : FlushAsync(writer);
+
+    /// <summary>Like <see cref="SendAsync(PipeWriter)"/>, and after a flush waits for the request's next turn.</summary>
+    public static ValueTask<bool> SendInTurnsAsync(this HttpResponse response) =>
+        response.BodyWriter.UnflushedBytes < SendBytes ? ValueTask.FromResult(true) : FlushAndYieldAsync(response);
+
+    /// <inheritdoc cref="FairQueuing.NextTurn"/>
+    public static ScanTurn NextTurn(this HttpContext context) =>
+        context.Features.Get<ApiRequest>() is { Fairness: { } fairness } request ? fairness.NextTurn(request.Caller) : default;
+
+    /// <summary>Waits for a turn if a JSON body is so long that parsing it takes as long as a slice of a scan.</summary>
+    public static ScanTurn TurnToParse(this HttpContext context, int bodyBytes) => bodyBytes > ChunkBytes ? context.NextTurn() : default;
+
+    private static async ValueTask<bool> FlushAndYieldAsync(HttpResponse response)
+    {
+        bool isOpen = await FlushAsync(response.BodyWriter);
+        await response.HttpContext.NextTurn();
+        return isOpen;
+    }
 
     private static async ValueTask<bool> FlushAsync(PipeWriter writer) => !(await writer.FlushAsync()).IsCompleted;
 

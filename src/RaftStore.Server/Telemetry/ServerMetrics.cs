@@ -2,11 +2,13 @@ using System.Diagnostics;
 using System.Diagnostics.Metrics;
 using RaftStore.Cluster.Hosting;
 using RaftStore.Kv;
+using RaftStore.Node.Fairness;
 using RaftStore.Node.Membership;
 using RaftStore.Server.Connections;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Audit;
 using RaftStore.Services.Backup;
+using RaftStore.Services.Fairness;
 using RaftStore.Services.Memory;
 
 namespace RaftStore.Server.Telemetry;
@@ -15,8 +17,8 @@ namespace RaftStore.Server.Telemetry;
 /// <param name="audit">Null without <c>--audit-log</c>.</param>
 /// <param name="backups">Null without <c>--backup-to</c>.</param>
 internal sealed class ServerMetrics(
-    Meter meter, NodeService node, MemoryService memory, BodyReader bodies, ClientConnections connections, ServerSettings settings, AuditLog? audit = null,
-    BackupScheduler? backups = null)
+    Meter meter, NodeService node, MemoryService memory, BodyReader bodies, ClientConnections connections, ServerSettings settings, FairQueuing fairness,
+    AuditLog? audit = null, BackupScheduler? backups = null)
 {
     public void Declare()
     {
@@ -25,6 +27,7 @@ internal sealed class ServerMetrics(
         DeclareStore();
         DeclarePrefixQuotas();
         DeclareServer();
+        DeclareQueues();
         DeclareBackups();
         DeclareProcess();
     }
@@ -158,6 +161,19 @@ internal sealed class ServerMetrics(
         Add("raftstore_peer_frames_refused_total", "Peer connections closed because of malformed frames.", () => node.PeerCounters.FramesRefused);
         Add("raftstore_peer_handshakes_refused_total", "Peer connections closed because the other side was not the expected node.",
             () => node.PeerCounters.HandshakesRefused);
+    }
+
+    private void DeclareQueues()
+    {
+        Level("raftstore_queue_seats", "The current limit on the cost in flight, by priority `level`.", load => load.Seats);
+        Level("raftstore_queue_used_seats", "The cost in flight, by priority `level`.", load => load.UsedSeats);
+        Level("raftstore_queue_waiting", "Requests that wait for their fair share, by priority `level`.", load => load.Waiting);
+        Level("raftstore_queue_queued_total", "Requests, or slices of scans, that had to wait, by priority `level`.", load => load.Queued);
+        Level("raftstore_queue_wait_seconds_total", "The time that those requests waited, by priority `level`.", load => load.Waited.TotalSeconds);
+        Level("raftstore_queue_rejected_total", "Requests that left the queue with 429, by priority `level`.", load => load.Rejected);
+
+        void Level(string name, string help, Func<LevelLoad, double> read) =>
+            Add(name, help, "level", () => fairness.Levels.Select(level => (level.Name, read(level.Load))));
     }
 
     private void DeclareBackups()

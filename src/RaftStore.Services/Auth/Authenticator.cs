@@ -45,7 +45,8 @@ internal sealed class Authenticator(NodeHost host, Authorizer permissions, Passw
     private static long NowMs => TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
 
     private static Caller CallerOf(AuthAccount? account, Caller anonymous) => account is null
-        ? anonymous : new Caller(account.Number, account.Name, anonymous.From) { SecretRevision = account.SecretRevision, ExpiresMs = account.ExpiresMs };
+        ? anonymous
+        : new(account.Number, account.Name, anonymous.From) { Port = anonymous.Port, SecretRevision = account.SecretRevision, ExpiresMs = account.ExpiresMs };
 
     /// <summary>Checks the base64 credentials of HTTP's Basic scheme.</summary>
     public ValueTask<(Caller Caller, Problem? Problem)> LogInAsync(Caller anonymous, string encoded) =>
@@ -71,7 +72,7 @@ internal sealed class Authenticator(NodeHost host, Authorizer permissions, Passw
             Extend(known);
         }
 
-        return new((known.Caller with { From = anonymous.From }, null));
+        return new((known.Caller with { From = anonymous.From, Port = anonymous.Port }, null));
     }
 
     /// <summary>Extends a login in the background. The new expiry includes an extra 1/8 of the TTL, so most requests need no log entry.</summary>

@@ -9,6 +9,9 @@ namespace RaftStore.Services.Auth;
 /// <param name="From">The connection's remote address. Headers such as <c>X-Forwarded-For</c> are ignored, because a client can write anything there.</param>
 internal readonly record struct Caller(long Account, string? Name, IPAddress? From = null)
 {
+    /// <summary>The connection's remote port. It tells the connections of one address apart.</summary>
+    public int Port { get; init; }
+
     /// <summary>The revision of the password or token that the caller presented; see <see cref="AuthAccount"/>.</summary>
     public long SecretRevision { get; init; }
 

@@ -17,4 +17,11 @@ internal readonly record struct ServiceCall(Caller Caller, RequiredPermission Pe
 
     /// <summary>The audit entry that records which keys the call accesses; null if the call is not audited.</summary>
     public AuditEntry? Audit { get; init; }
+
+    /// <summary>True if the call renews a lease. It then does not queue behind ordinary requests.</summary>
+    public bool IsRenewal { get; init; }
+
+    /// <summary>The deadline of this call if it starts at the given time. Both are in milliseconds on the node's clock.</summary>
+    public long DeadlineFrom(long nowMs, ServerSettings settings) =>
+        Math.Min(DeadlineMs, nowMs + settings.RequestTimeoutMs + (WaitsForLeader ? 2L * settings.MinElectionTimeoutMs : 0));
 }

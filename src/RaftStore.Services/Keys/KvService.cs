@@ -2,10 +2,12 @@ using RaftStore.Cluster.Limits;
 using RaftStore.Kv;
 using RaftStore.Kv.Commands.Transactions;
 using RaftStore.Node;
+using RaftStore.Node.Fairness;
 using RaftStore.Node.Recovery;
 using RaftStore.Node.Runtime;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
+using RaftStore.Services.Fairness;
 using RaftStore.Services.Inspection;
 using RaftStore.Services.Limits;
 
@@ -13,7 +15,7 @@ namespace RaftStore.Services.Keys;
 
 /// <summary>Serves reads and writes for every API, and enforces permissions, limits, consistency and timeouts. An API only parses the request, calls this
 /// service from any thread, and writes the response. The node must be bootstrapped.</summary>
-internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota quota, TrafficSampler traffic, ServerSettings settings)
+internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota quota, TrafficSampler traffic, FairQueuing fairness, ServerSettings settings)
 {
     /// <summary>The transaction size that is always allowed, in bytes.</summary>
     private const int TransactionBytes = 4 << 20;
@@ -43,7 +45,29 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
     /// <summary>Waits until this node has caught up as far as the read requires, and returns the state to read from.</summary>
     /// <param name="resumeOn">The thread on which the caller continues.</param>
     public PendingRead ReadAsync(ServiceCall call, ReadConstraints constraints, ContinuationThread resumeOn = ContinuationThread.ThreadPool)
-        => new(this, call, constraints, WaitForConsistencyAsync(call, constraints, resumeOn));
+    {
+        // A read that waits for a revision may wait for long, so it holds no seat.
+        bool needsSeat = !constraints.IsStale && constraints.MinRevision <= (View?.Revision ?? 0);
+        Admission admission = needsSeat ? fairness.Admit(call, cost: 1, bytes: 0) : default;
+        return admission.Queued is { } queued
+            ? new PendingRead(this, call, constraints, ConfirmInTurnAsync(queued, call, resumeOn), admission)
+            : new PendingRead(this, call, constraints, WaitForConsistencyAsync(call, constraints, resumeOn), admission);
+    }
+
+    /// <summary>Like <see cref="ReadAsync"/>, for a read that may visit many keys. The caller continues on the thread pool, in its first turn (see
+    /// <see cref="FairQueuing.NextTurn"/>).</summary>
+    public async ValueTask<ReadOutcome> ScanAsync(ServiceCall call, ReadConstraints constraints)
+    {
+        call = call with { DeadlineMs = DeadlineOf(call) };
+        ReadOutcome read = await ReadAsync(call, constraints with { ReadsKeys = true });
+        if (read.Problem is null && await fairness.FirstTurnAsync(call) is { } rejected)
+        {
+            read.Dispose();
+            return ReadOutcome.Refused(rejected);
+        }
+
+        return read;
+    }
 
     /// <summary>Completes a read once the catch-up wait is over, and returns the state to read from.</summary>
     /// <param name="refusal">The reason, if this node failed to catch up.</param>
@@ -78,9 +102,13 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
     public PendingChange WriteAsync<TCommand>(ServiceCall call, TCommand command, ContinuationThread resumeOn = ContinuationThread.ThreadPool)
         where TCommand : IKvCommand, allows ref struct
     {
-        return Check(command) is { } refused
-            ? new PendingChange(default, refused)
-            : new PendingChange(ProposeAsync(call, command.Encode(), command.ValueBytes > 0, resumeOn), audit: call.Audit);
+        if (Check(command) is { } refused)
+        {
+            return new PendingChange(default, refused);
+        }
+
+        ReadOnlyMemory<byte> encoded = command.Encode();
+        return Submit(call, encoded, RequestCost.Estimate<TCommand>(encoded.Length), command.ValueBytes > 0, resumeOn);
     }
 
     /// <summary>Validates and executes a transaction. A read-only transaction is served like a read, without a log entry. The caller must dispose of the
@@ -103,11 +131,12 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
         if (!transaction.OnlyReads || call.Guard?.Lock is not null)
         {
             using KvReader? before = Replica.OpenReader();
-            PendingChange written = new(ProposeAsync(call, command, transaction.ValueBytes > 0, ContinuationThread.ThreadPool), audit: call.Audit);
+            PendingChange written =
+                Submit(call, command, RequestCost.Estimate(transaction, command.Length), transaction.ValueBytes > 0, ContinuationThread.ThreadPool);
             return Noted(WithReader(await written, before));
         }
 
-        using ReadOutcome read = await ReadAsync(call, new ReadConstraints(IsStale: isStale) { ReadsKeys = true });
+        using ReadOutcome read = await ScanAsync(call, new ReadConstraints(IsStale: isStale));
         if (read.Problem is not null)
         {
             return new ChangeOutcome(default, read.Problem);
@@ -220,6 +249,37 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
             : new Problem(ProblemType.InvalidKey, $"A key is empty or too long: it must have 1 to {HardLimits.MaxKeyBytes} bytes.");
     }
 
+    /// <summary>Proposes a command as soon as it has its seats.</summary>
+    private PendingChange Submit(in ServiceCall call, ReadOnlyMemory<byte> command, long cost, bool hasValues, ContinuationThread resumeOn)
+    {
+        Admission admission = fairness.Admit(call, cost, command.Length);
+        try
+        {
+            ValueTask<WriteOutcome> written = admission.Queued is { } queued
+                ? ProposeInTurnAsync(queued, call, command, hasValues, resumeOn) : ProposeAsync(call, command, hasValues, resumeOn);
+            return new PendingChange(written, audit: call.Audit, admission: admission);
+        }
+        catch
+        {
+            admission.End(hasSucceeded: false);
+            throw;
+        }
+    }
+
+    private async ValueTask<WriteOutcome> ProposeInTurnAsync(
+        QueuedRequest queued, ServiceCall call, ReadOnlyMemory<byte> command, bool hasValues, ContinuationThread resumeOn)
+    {
+        // The wait in the queue counts towards the request's timeout.
+        call = call with { DeadlineMs = DeadlineOf(call) };
+        return await queued ? await ProposeAsync(call, command, hasValues, resumeOn) : new(WriteCertainty.NotApplied, RefusalReason.Overloaded, default);
+    }
+
+    private async ValueTask<RefusalReason> ConfirmInTurnAsync(QueuedRequest queued, ServiceCall call, ContinuationThread resumeOn)
+    {
+        long deadlineMs = DeadlineOf(call);
+        return await queued ? await Replica.ConfirmReadAsync(deadlineMs, resumeOn, call.WaitsForLeader) : RefusalReason.Overloaded;
+    }
+
     /// <summary>Proposes a command, unless a member is too old to decode it or this node's quota would be exceeded.</summary>
     private ValueTask<WriteOutcome> ProposeAsync(in ServiceCall call, ReadOnlyMemory<byte> command, bool hasValues, ContinuationThread resumeOn) =>
         View?.Rules < RulesVersion.Latest ? ProposeIfSupportedAsync(call, command, hasValues) : ProposeWithinQuotaAsync(call, command, hasValues, resumeOn);
@@ -288,7 +348,7 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
         permissions.Rules is not { IsEnabled: true } rules || KvCommand.IsAllowed(command.Span, rules.PermissionsOf(caller.Account));
 
     /// <summary>A call's deadline, in milliseconds on the node's clock.</summary>
-    public long DeadlineOf(in ServiceCall call) => Math.Min(call.DeadlineMs, TimeoutMs + (call.WaitsForLeader ? 2L * settings.MinElectionTimeoutMs : 0));
+    public long DeadlineOf(in ServiceCall call) => call.DeadlineFrom(host.Clock.NowMs, settings);
 
     private ValueTask<RefusalReason> WaitForConsistencyAsync(in ServiceCall call, in ReadConstraints constraints, ContinuationThread resumeOn)
     {

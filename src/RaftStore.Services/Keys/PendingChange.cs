@@ -3,32 +3,46 @@ using RaftStore.Kv;
 using RaftStore.Node;
 using RaftStore.Services.Audit;
 using RaftStore.Services.Errors;
+using RaftStore.Services.Fairness;
 
 namespace RaftStore.Services.Keys;
 
-/// <summary>A write in progress. Await it to get its <see cref="ChangeOutcome"/>. It can be awaited only once.</summary>
+/// <summary>A write in progress. Await it to get its <see cref="ChangeOutcome"/>. It must be awaited exactly once.</summary>
 /// <param name="written">Completes with the replica's result.</param>
 /// <param name="refused">The error if the write was rejected before it was proposed; otherwise null.</param>
 /// <param name="audit">The audit entry that records the revision, or null.</param>
+/// <param name="admission">The seats that the write holds until it ends.</param>
 /// <remarks>An async method could do the same, but would allocate memory for each write.</remarks>
-internal readonly struct PendingChange(ValueTask<WriteOutcome> written, Problem? refused = null, AuditEntry? audit = null)
+internal readonly struct PendingChange(ValueTask<WriteOutcome> written, Problem? refused = null, AuditEntry? audit = null, Admission admission = default)
 {
     /// <summary>Called by <c>await</c>.</summary>
-    public Awaiter GetAwaiter() => new(written.GetAwaiter(), refused, audit);
+    public Awaiter GetAwaiter() => new(written.GetAwaiter(), refused, audit, admission);
 
     /// <summary>Used by <c>await</c>.</summary>
-    internal readonly struct Awaiter(ValueTaskAwaiter<WriteOutcome> written, Problem? refused, AuditEntry? audit) : ICriticalNotifyCompletion
+    internal readonly struct Awaiter(ValueTaskAwaiter<WriteOutcome> written, Problem? refused, AuditEntry? audit, Admission admission)
+        : ICriticalNotifyCompletion
     {
         /// <summary>True if there is an outcome.</summary>
         public bool IsCompleted => written.IsCompleted;
 
         public ChangeOutcome GetResult()
         {
+            WriteOutcome outcome;
+            try
+            {
 #pragma warning disable VSTHRD002 // This is the awaiter: "await" calls it when there is a result.
-            WriteOutcome outcome = written.GetResult();
+                outcome = written.GetResult();
 #pragma warning restore VSTHRD002
+            }
+            catch
+            {
+                admission.End(hasSucceeded: false);
+                throw;
+            }
+
+            Problem? rejected = admission.End(outcome.Certainty == WriteCertainty.Applied, admission.Queued is null ? 0 : RequestCost.Extra(outcome.Result));
             audit?.NoteRevision(outcome.Result.Revision);
-            return new ChangeOutcome(outcome.Result, refused ?? OutcomeMapper.OfWrite(outcome));
+            return new ChangeOutcome(outcome.Result, refused ?? rejected ?? OutcomeMapper.OfWrite(outcome));
         }
 
         /// <inheritdoc/>

@@ -2,10 +2,11 @@ using System.Runtime.CompilerServices;
 using RaftStore.Node;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
+using RaftStore.Services.Fairness;
 
 namespace RaftStore.Services.Keys;
 
-/// <summary>A read in progress. Await it to get its <see cref="ReadOutcome"/>. It can be awaited only once.</summary>
+/// <summary>A read in progress. Await it to get its <see cref="ReadOutcome"/>. It must be awaited exactly once.</summary>
 /// <remarks>An async method could do the same, but would allocate memory for each read.</remarks>
 internal readonly struct PendingRead
 {
@@ -14,18 +15,21 @@ internal readonly struct PendingRead
     private readonly ServiceCall _call;
     private readonly ReadConstraints _constraints;
     private readonly ValueTask<RefusalReason> _recent;
+    private readonly Admission _admission;
 
     /// <summary>A read that waits for this node to catch up.</summary>
     /// <param name="store">Provides the state to read from.</param>
     /// <param name="call">The context of the call.</param>
     /// <param name="constraints">How recent the state must be.</param>
     /// <param name="recent">Completes when this node has caught up far enough, or has failed to catch up.</param>
-    public PendingRead(KvService store, in ServiceCall call, in ReadConstraints constraints, ValueTask<RefusalReason> recent)
+    /// <param name="admission">The seat that the read holds until then.</param>
+    public PendingRead(KvService store, in ServiceCall call, in ReadConstraints constraints, ValueTask<RefusalReason> recent, in Admission admission)
     {
         _store = store;
         _call = call;
         _constraints = constraints;
         _recent = recent;
+        _admission = admission;
     }
 
     /// <summary>A refused read.</summary>
@@ -47,7 +51,8 @@ internal readonly struct PendingRead
 #pragma warning disable VSTHRD002 // This is the awaiter: "await" calls it when there is a result.
             RefusalReason refusal = _read._recent.GetAwaiter().GetResult();
 #pragma warning restore VSTHRD002
-            return _read._refused is { } refused ? ReadOutcome.Refused(refused) : _read._store!.EndRead(_read._call, _read._constraints, refusal);
+            return (_read._refused ?? _read._admission.End(refusal == RefusalReason.None)) is { } refused
+                ? ReadOutcome.Refused(refused) : _read._store!.EndRead(_read._call, _read._constraints, refusal);
         }
 
         /// <inheritdoc/>

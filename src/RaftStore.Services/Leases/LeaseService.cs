@@ -35,7 +35,7 @@ internal sealed class LeaseService(NodeHost host, KvService store, Authorizer pe
             return await _renewals.RenewAsync(id);
         }
 
-        ChangeOutcome alone = await store.WriteAsync(call, new RenewLeasesCommand([id]));
+        ChangeOutcome alone = await store.WriteAsync(call with { IsRenewal = true }, new RenewLeasesCommand([id]));
         return alone.Problem is null ? new ChangeOutcome(alone.Result.Parts[0], OutcomeMapper.OfResult(alone.Result.Parts[0])) : alone;
     }
 

@@ -1,13 +1,14 @@
 using RaftStore.Node.Watches;
 using RaftStore.Services.Auth;
 using RaftStore.Services.Errors;
+using RaftStore.Services.Fairness;
 using RaftStore.Services.Keys;
 using RaftStore.Services.Limits;
 
 namespace RaftStore.Services.Watches;
 
 /// <summary>Opens watches for every API. Thread-safe.</summary>
-internal sealed class WatchService(NodeHost host, KvService store, ClientLimits limits, ServerSettings settings)
+internal sealed class WatchService(NodeHost host, KvService store, ClientLimits limits, FairQueuing fairness, ServerSettings settings)
 {
     private readonly WatchHub _hub = new(host, maxStalenessMs: 2L * settings.MaxElectionTimeoutMs);
 
@@ -44,7 +45,7 @@ internal sealed class WatchService(NodeHost host, KvService store, ClientLimits 
         }
 
         return limits.TakeWatch(ClientId.Of(call.Caller)) is { } permit
-            ? (new WatchStream(host, _hub, query, after ?? view.Revision, view, call.Caller, permit), null)
+            ? (new WatchStream(host, _hub, query, after ?? view.Revision, view, call.Caller, permit) { Fairness = fairness }, null)
             : (null, new Problem(ProblemType.RateLimited, "This client has as many watches as --client-watch-limit allows. End one first."));
     }
 }

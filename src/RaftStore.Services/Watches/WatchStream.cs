@@ -3,6 +3,7 @@ using RaftStore.Kv;
 using RaftStore.Node.Runtime;
 using RaftStore.Node.Watches;
 using RaftStore.Services.Auth;
+using RaftStore.Services.Fairness;
 
 namespace RaftStore.Services.Watches;
 
@@ -22,6 +23,7 @@ internal sealed class WatchStream : IDisposable
     private readonly int _stallsAtStart;
     private readonly long _revisionLeadAtStart;
     private bool _isInFuture;
+    private bool _readsHistory;
     private TaskCompletionSource _woken = NewSignal();
     private AuthView _rules;
     private long _handled;
@@ -49,9 +51,13 @@ internal sealed class WatchStream : IDisposable
         _stallsAtStart = hub.Stalls;
         _revisionLeadAtStart = RevisionLead(view);
         _isInFuture = after > view.Revision;
+        _readsHistory = after < view.Revision;
         Revision = after;
         _handled = after;
     }
+
+    /// <summary>Gives the watch its turns while it reads history.</summary>
+    public required FairQueuing Fairness { private get; init; }
 
     /// <summary>The watch's key range and filters.</summary>
     public WatchQuery Query => _group.Query;
@@ -87,6 +93,7 @@ internal sealed class WatchStream : IDisposable
         long waitsUntilMs = _host.Clock.NowMs + (long)timeout.TotalMilliseconds;
         Volatile.Write(ref _handled, Revision);
         ReleasePermit();
+        await TurnIfBehind();
         while (!TryRead(into, out int retryMs, out long neededBytes))
         {
             ReleasePermit();
@@ -115,6 +122,8 @@ internal sealed class WatchStream : IDisposable
                 // Replace the signal before the next read, so that any event after that read completes the new signal.
                 Interlocked.Exchange(ref _woken, NewSignal());
             }
+
+            await TurnIfBehind();
         }
     }
 
@@ -157,6 +166,8 @@ internal sealed class WatchStream : IDisposable
 
     private static void Signal(object? watch) => Volatile.Read(ref ((WatchStream)watch!)._woken).TrySetResult();
 
+    private ScanTurn TurnIfBehind() => _readsHistory ? Fairness.NextTurn(_caller) : default;
+
     /// <summary>Reads the available messages without waiting.</summary>
     /// <param name="retryMs">The longest wait before the next read, if there are no messages.</param>
     /// <param name="neededBytes">The size of the permit to wait for if the watch must read history; otherwise 0.</param>
@@ -181,6 +192,7 @@ internal sealed class WatchStream : IDisposable
             }
         }
 
+        _readsHistory = !isInGroup;
         if (isInGroup)
         {
             ReleasePermit();

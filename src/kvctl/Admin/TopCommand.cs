@@ -31,7 +31,8 @@ internal static class TopCommand
         };
         var count = new Option<int?>("--count") { Description = "Stop after this many tables. Default: run until you press Ctrl-C.", HelpName = "N" };
         var command = new Command("top", "Shows every member's load, and keeps it up to date until you press Ctrl-C: writes per second, how far it is behind "
-            + "the leader, how long its disk takes to sync the log, its resident memory, keys, and the size of their data.")
+            + "the leader, how long its disk takes to sync the log, its resident memory, keys, and the size of their data. Below the "
+            + "table, it names the clients whose requests wait in an overloaded member's fair queues.")
         {
             interval, count,
         };
@@ -84,6 +85,12 @@ internal static class TopCommand
 
             session.Print(string.Create(CultureInfo.InvariantCulture, $"{view.Headline}, {DateTime.Now:HH:mm:ss}\n"));
             Tables.Print(session.Io, Headings, view.Rows.Select(row => Cells(row, view, before, now)), OptionalColumns);
+            foreach (MemberRow row in view.Rows.Where(row => row.Status?.Queued is { Count: > 0 }))
+            {
+                IEnumerable<string> clients = row.Status!.Queued!.Select(one => $"{Text(one.Waiting)} {one.Level} of {one.Client}");
+                session.Print(Escaper.Line($"queued on {row.Name ?? row.Address}: {string.Join(", ", clients)}"));
+            }
+
             if (i == tables)
             {
                 return view.HasReachableLeader ? ExitCode.Ok : ExitCode.Unavailable;

@@ -14,7 +14,7 @@ internal static class CheckCommand
         var duration = Option("--duration", "DURATION", "30s", "How long the clients run.");
         var chaos = new Option<string?>("--chaos")
         {
-            Description = "Faults to inject: kill, failover, pause, zonekill, partition, oneway, delay, grey, stall, reset, zone. The last seven need "
+            Description = "Faults to inject: flood, kill, failover, pause, zonekill, partition, oneway, delay, grey, stall, reset, zone. The last seven need "
                 + "--enable-fault-injection. zone and zonekill cut off or kill each zone in turn. grey delays the leader's links.",
             HelpName = "FAULT,…",
         };
@@ -146,6 +146,7 @@ internal static class CheckCommand
         {
             faults.Add(part switch
             {
+                "flood" => FaultKind.Flood,
                 "kill" => FaultKind.Kill,
                 "pause" => FaultKind.Pause,
                 "partition" => FaultKind.Partition,
@@ -158,7 +159,7 @@ internal static class CheckCommand
                 "failover" => FaultKind.Failover,
                 "reset" => FaultKind.Reset,
                 _ => throw new UsageException(
-                    $"--chaos '{part}' is not one of kill, pause, partition, oneway, delay, stall, failover, reset, zone, zonekill, grey"),
+                    $"--chaos '{part}' is not one of flood, kill, pause, partition, oneway, delay, stall, failover, reset, zone, zonekill, grey"),
             });
         }
 

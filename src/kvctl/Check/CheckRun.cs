@@ -92,6 +92,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         MirrorCheckResult? mirrored = mirror is null ? null : await mirror.EndAsync(FinalReads.MaxTime, options.KeepsKeys);
         problems.AddRange([.. missed, .. watch.Problems, .. mirrored?.Errors ?? []]);
 
+        CoordinationResult coordinated = await faults.Flood.EvaluateAsync(session.Client, coordination.Evaluate());
         session.Note(string.Create(CultureInfo.InvariantCulture, $"check: looking for an order that explains all {history.Length} operations"));
         CheckResult result = LinearizabilityChecker.Check(history, new CheckOptions { UnitsPerSecond = UnitsPerSecond });
         return new CheckSummary
@@ -109,7 +110,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
             States = states.Without(members.Skipped),
             IsWatchWrong = missed.Count > 0,
             WatchedChanges = watch.Count,
-            Coordination = coordination.Evaluate(),
+            Coordination = coordinated,
             Mirror = mirrored,
             Problems = problems,
         }.WithGap();

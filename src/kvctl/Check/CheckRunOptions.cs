@@ -38,6 +38,9 @@ internal enum FaultKind
 
     /// <summary>All nodes of a zone are killed and started again.</summary>
     ZoneKill,
+
+    /// <summary>A greedy client overloads a node.</summary>
+    Flood,
 }
 
 /// <summary>The options of a check.</summary>
@@ -94,7 +97,8 @@ internal sealed record CheckRunOptions
     public required string CommandLine { get; init; }
 
     /// <summary>Whether the nodes need --enable-fault-injection.</summary>
-    public bool NeedsFaultInjection => Faults.Any(fault => fault is not (FaultKind.Kill or FaultKind.Failover or FaultKind.Pause or FaultKind.ZoneKill));
+    public bool NeedsFaultInjection =>
+        Faults.Any(fault => fault is not (FaultKind.Flood or FaultKind.Kill or FaultKind.Failover or FaultKind.Pause or FaultKind.ZoneKill));
 
     /// <summary>Whether the faults need the script that kills and pauses nodes.</summary>
     public bool NeedsScript => Faults.Any(fault => fault is FaultKind.Kill or FaultKind.Failover or FaultKind.Pause or FaultKind.ZoneKill);

@@ -28,6 +28,9 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
     /// <summary>The injected faults and their times. If an injection partly failed, only the successful part is listed.</summary>
     public IReadOnlyList<FaultSpan> Spans => _spans;
 
+    /// <summary>The greedy client of <see cref="FaultKind.Flood"/>, with the responses that it got.</summary>
+    public Flood Flood { get; } = new(options, clock);
+
     /// <summary>The current fault; null if there is none.</summary>
     public string? Now { get; private set; }
 
@@ -99,6 +102,7 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
         Now = $"{kind.ToString().ToLowerInvariant()} {what}";
         (string Node, string? Error)[] results = await (kind switch
         {
+            FaultKind.Flood => Task.FromResult(Array.ConvertAll(victims, StartFlood)),
             FaultKind.Kill or FaultKind.Failover or FaultKind.ZoneKill => ScriptAsync(victims, "kill", "start"),
             FaultKind.Pause => ScriptAsync(victims, "pause", "resume"),
             FaultKind.Partition or FaultKind.Zone => InjectAsync(
@@ -175,6 +179,26 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
         IGrouping<string?, NodeConnection>[] zones = [.. nodes.Where(node => node.Node.Zone is not null).GroupBy(node => node.Node.Zone)];
         NodeConnection[] victims = [.. zones[_lostZones++ % zones.Length]];
         return (victims, [.. nodes.Except(victims)]);
+    }
+
+    private (string Node, string? Error) StartFlood(NodeConnection victim)
+    {
+        CancellationTokenSource stop = new();
+        Task flooding = Task.Run(() => Flood.RunAsync(victim.Node, stop.Token));
+        _undo.Push(($"the flood of {victim.Node.Name}", true, StopAsync));
+        return (victim.Node.Name, null);
+
+        async Task<string?> StopAsync()
+        {
+            using (stop)
+            {
+                await stop.CancelAsync();
+#pragma warning disable VSTHRD003 // The enclosing method started it.
+                await flooding;
+#pragma warning restore VSTHRD003
+                return null;
+            }
+        }
     }
 
     private async Task<(string Node, string? Error)[]> ScriptAsync(NodeConnection[] victims, string verb, string undo)

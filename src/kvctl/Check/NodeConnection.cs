@@ -225,7 +225,8 @@ internal sealed class NodeConnection : IDisposable
 
     private static T Parse<T>(byte[] body, JsonTypeInfo<T> type) => JsonSerializer.Deserialize(body, type) ?? throw new JsonException("The body is null.");
 
-    private static bool SaysNotApplied(byte[] body)
+    /// <summary>True if the body of an error says that the write was not applied.</summary>
+    public static bool SaysNotApplied(byte[] body)
     {
         try
         {

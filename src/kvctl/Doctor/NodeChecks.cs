@@ -18,6 +18,9 @@ internal static class NodeChecks
     /// <summary>The threshold for memory is higher, because a busy node with a full store is expected to use most of its budget.</summary>
     private const double HighMemoryUse = 0.95;
 
+    /// <summary>Fewer queued requests of one client are an ordinary burst.</summary>
+    private const int ManyQueued = 10;
+
     /// <summary>NTP keeps clocks within milliseconds, so a clock that is off by this much is not synchronized.</summary>
     private static readonly TimeSpan MaxClockOffset = TimeSpan.FromSeconds(1);
 
@@ -180,6 +183,13 @@ internal static class NodeChecks
             string needs = node.Status.Disk is { } disk ? $": it has {Size(disk.FreeBytes)} free, and needs {Size(disk.NeededBytes)}" : "";
             yield return Finding.Error($"The disk of {node.Name} is full{needs}.",
                 "Enlarge the disk, or delete keys and run kvctl compact. Never remove files from the data directory.", node.Name);
+        }
+
+        if (node.Status.Queued is [{ Waiting: >= ManyQueued } greediest, ..])
+        {
+            yield return Finding.Warning(
+                $"{node.Name} is overloaded: {greediest.Waiting} requests of {greediest.Client} wait in its queue for {greediest.Level}.",
+                "Other clients still get their share. Make that client send fewer requests at once, or see docs/overload.md.", node.Name);
         }
 
         if (node.Status.Connections is not { Limit: > 0 } connections)

@@ -36,6 +36,7 @@ public sealed class DoctorCommandTests : IDisposable
         ["warning clock: The clock of this machine is 3 hours behind"] = cluster => cluster.Every = one => one with { Time = DateTime.UtcNow.AddHours(3.5) },
         ["error limits: The disk of n2 is full"] = Second(status => status with { HasLogSpace = false }),
         ["warning limits: n2 has 900 client connections"] = Second(status => status with { Connections = new(900, 1000, "max-memory") }),
+        ["warning limits: n2 is overloaded: 90 requests of account ci"] = Second(status => status with { Queued = [new("account ci", "writes", 90)] }),
         ["warning limits: n2 may open too few files"] = Second(status => status with { Connections = new(1, 800, "open-files") }),
         ["warning limits: The store uses 85 %"] = Second(status => status with { Quota = new(900, 50, 1000) }),
         ["warning limits: Prefixes at or near their quota: tenant/ (90 %)."] = cluster => cluster.Quota = cluster.Quota with { MaxKeys = 10 },

@@ -17,6 +17,12 @@ public sealed class KvOperations
     /// <summary>True if no operation can change anything.</summary>
     public bool OnlyReads { get; private set; } = true;
 
+    /// <summary>The number of operations and comparisons, including those of nested transactions.</summary>
+    internal int Parts { get; private set; }
+
+    /// <summary>How many of the <see cref="Parts"/> may touch more than one key.</summary>
+    internal int Ranges { get; private set; }
+
     /// <summary>The number of bytes that <see cref="Write"/> writes.</summary>
     internal int EncodedBytes => _commands.Sum(command => sizeof(int) + command.Length);
 
@@ -27,13 +33,19 @@ public sealed class KvOperations
     public void Delete(DeleteCommand delete) => Change(delete);
 
     /// <summary>Adds a range delete.</summary>
-    public void Delete(DeleteRangeCommand delete) => Change(delete);
+    public void Delete(DeleteRangeCommand delete)
+    {
+        Ranges++;
+        Change(delete);
+    }
 
     /// <summary>Adds a read. To read a single key, use <see cref="KeyRange.Only"/>.</summary>
     public void Read(RangeQuery query)
     {
         if (query.Range.Start.Length <= HardLimits.MaxKeyBytes && (query.Range.End?.Length ?? 0) <= HardLimits.MaxKeyBytes + 1)
         {
+            bool isOneKey = query.Range.End is { Span: [.. var head, 0] } && head.SequenceEqual(query.Range.Start.Span);
+            (Parts, Ranges) = (Parts + 1, Ranges + (isOneKey ? 0 : 1));
             _commands.Add(RangeQueryCodec.Encode(query));
         }
         else
@@ -46,6 +58,7 @@ public sealed class KvOperations
     public void Transact(KvTransaction transaction)
     {
         OnlyReads &= transaction.OnlyReads;
+        (Parts, Ranges) = (Parts + transaction.Parts, Ranges + transaction.Ranges);
         Add(transaction);
     }
 
@@ -77,6 +90,7 @@ public sealed class KvOperations
             return;
         }
 
+        Parts++;
         _commands.Add(command.Encode());
     }
 }

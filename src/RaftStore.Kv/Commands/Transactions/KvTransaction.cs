@@ -35,6 +35,12 @@ public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperation
     /// <summary>True if no branch can change anything. Such a transaction can be executed by <see cref="Reads.KvReader.Read(KvTransaction)"/>.</summary>
     public bool OnlyReads => success.OnlyReads && failure.OnlyReads;
 
+    /// <summary>The number of comparisons, plus the operations of the longer branch. Nested transactions are included.</summary>
+    public int Parts => compares.Count + Math.Max(success.Parts, failure.Parts);
+
+    /// <summary>How many comparisons and operations of one execution may touch more than one key.</summary>
+    public int Ranges => compares.Count(compare => compare.Range is not null) + Math.Max(success.Ranges, failure.Ranges);
+
     /// <summary>Checks that the transaction is plain: it has at most <see cref="HardLimits.MaxPlainOperations"/> parts, and changes no key twice. The HTTP API
     /// and rules versions before 4 accept only plain transactions.</summary>
     /// <returns>The error, or null.</returns>

@@ -49,6 +49,7 @@ internal sealed class ChunkedGrpcResponse
             while (items?.WriteChunk(chunk, field) == false || chunk.WrittenCount >= ResponseMemoryLimiter.ChunkBytes)
             {
                 await FlushAsync(context, chunk);
+                await context.NextTurn();
             }
         }
 

@@ -10,8 +10,12 @@ namespace RaftStore.Server.Api.Etcd;
 /// Serializers see the placeholder as an empty list.</summary>
 internal sealed class DeferredItems : List<KeyValue>
 {
+    /// <summary>Measuring this many items takes about as long as sending one chunk.</summary>
+    private const int ItemsPerTurn = 8192;
+
     private readonly RangeCursor _cursor;
     private int _items;
+    private int _turnEnd = ItemsPerTurn;
 
     private DeferredItems(RangeCursor cursor) => _cursor = cursor;
 
@@ -33,7 +37,12 @@ internal sealed class DeferredItems : List<KeyValue>
         }
 
         DeferredItems items = new(cursor);
-        cursor.Visit(items.Measure);
+        while (!cursor.Visit(items.Measure))
+        {
+            items._turnEnd += ItemsPerTurn;
+            await (call.Http?.NextTurn() ?? default);
+        }
+
         bool more = cursor.More;
         cursor.Reset();
         return (call.Http is null || items.EncodedBytes <= MessageMemoryLimiter.FreeBytes ? items.Read() : items, more);
@@ -114,6 +123,11 @@ internal sealed class DeferredItems : List<KeyValue>
 
     private bool Measure(in KvItemSpan item)
     {
+        if (_items == _turnEnd)
+        {
+            return false;
+        }
+
         int length = LengthOf(item);
         (_items, LongestBytes, EncodedBytes) = (_items + 1, Math.Max(LongestBytes, length), EncodedBytes + FieldLength(length) + length);
         return true;

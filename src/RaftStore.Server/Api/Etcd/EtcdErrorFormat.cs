@@ -18,8 +18,9 @@ internal sealed class EtcdErrorFormat : IErrorFormat
     {
         if (context.Request.ContentType?.StartsWith(GrpcMediaType, StringComparison.OrdinalIgnoreCase) == true)
         {
-            Status status = EtcdErrors.Of(problem).Status;
-            HttpResponse response = context.Response;
+            RpcException error = EtcdErrors.Of(problem);
+            (Status status, HttpResponse response) = (error.Status, context.Response);
+            CopyTrailers(error, response);
             response.ContentType = GrpcMediaType;
             response.Headers.GrpcStatus = ((int)status.StatusCode).ToString(CultureInfo.InvariantCulture);
             response.Headers.GrpcMessage = Uri.EscapeDataString(status.Detail);
@@ -29,7 +30,7 @@ internal sealed class EtcdErrorFormat : IErrorFormat
         bool isJson = context.Request.Path.Value?.StartsWith(JsonPath, StringComparison.Ordinal) == true;
         if (isJson)
         {
-            WriteJson(context.Response, EtcdErrors.Of(problem).Status);
+            WriteJson(context.Response, EtcdErrors.Of(problem));
         }
 
         return isJson;
@@ -45,6 +46,18 @@ internal sealed class EtcdErrorFormat : IErrorFormat
 
         return RequestTelemetry.GrpcStatusOf(context, out StatusCode code) is { } fields && code != StatusCode.OK
             ? OutcomeOf(new Status(code, Uri.UnescapeDataString(fields.GrpcMessage.ToString()))) : null;
+    }
+
+    /// <summary>Writes an error of the JSON API. The error's trailers become headers, and its pushback also becomes <c>Retry-After</c>.</summary>
+    public static void WriteJson(HttpResponse response, RpcException error)
+    {
+        if (!response.HasStarted && error.Trailers.GetValue(EtcdErrors.PushbackKey) is { } pushbackMs)
+        {
+            CopyTrailers(error, response);
+            response.Headers.RetryAfter = (int.Parse(pushbackMs, CultureInfo.InvariantCulture) / 1000).ToString(CultureInfo.InvariantCulture);
+        }
+
+        WriteJson(response, error.Status);
     }
 
     /// <summary>Writes an error of the JSON API.</summary>
@@ -67,6 +80,14 @@ internal sealed class EtcdErrorFormat : IErrorFormat
         json.WriteNumber("code"u8, (int)status.StatusCode);
         json.WriteEndObject();
     });
+
+    private static void CopyTrailers(RpcException error, HttpResponse response)
+    {
+        foreach (Metadata.Entry trailer in error.Trailers)
+        {
+            response.Headers[trailer.Key] = trailer.Value;
+        }
+    }
 
     private static void WriteJson(HttpResponse response, Status status, Action<Utf8JsonWriter> writeFields)
     {

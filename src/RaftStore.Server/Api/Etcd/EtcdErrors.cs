@@ -5,6 +5,12 @@ namespace RaftStore.Server.Api.Etcd;
 /// <summary>Errors with etcd's codes and messages. The messages must match exactly, because clients compare them.</summary>
 internal static class EtcdErrors
 {
+    /// <summary>The trailer that tells gRPC's retry logic how many milliseconds to wait (gRFC A6).</summary>
+    public const string PushbackKey = "grpc-retry-pushback-ms";
+
+    /// <summary>The trailer that explains <see cref="TooManyRequests"/>.</summary>
+    public const string ReasonKey = "raftstore-reason";
+
     public static RpcException EmptyKey() => Invalid("key is not provided");
 
     public static RpcException KeyNotFound() => Invalid("key not found");
@@ -19,10 +25,17 @@ internal static class EtcdErrors
 
     public static RpcException DuplicateKey() => Invalid("duplicate key given in txn request");
 
-    public static RpcException TooManyRequests() => Of(StatusCode.ResourceExhausted, "too many requests");
+    /// <summary>etcd's error for overload. Its message is fixed, so the trailers say why the request was refused, and when to retry.</summary>
+    public static RpcException TooManyRequests(Problem reason) => new(
+        Of(StatusCode.ResourceExhausted, "too many requests").Status,
+        new Metadata
+        {
+            { PushbackKey, (reason.RetryAfterSeconds * 1000).ToString(CultureInfo.InvariantCulture) },
+            { ReasonKey, string.Concat(reason.Detail.Select(letter => letter is >= ' ' and <= '~' ? letter : '?')) },
+        });
 
     /// <summary>The error for a response that does not fit into the memory budget.</summary>
-    public static RpcException OfMemory(Problem refused) => refused.Type == ProblemType.Overloaded ? TooManyRequests()
+    public static RpcException OfMemory(Problem refused) => refused.Type == ProblemType.Overloaded ? TooManyRequests(refused)
         : Of(StatusCode.ResourceExhausted, "the response is too large for one message, or for this node's memory budget (--max-memory); read in pages");
 
     public static RpcException ResponseDropped() => Precondition("the write was applied, but its response does not fit into the memory budget; read the keys");
@@ -68,12 +81,16 @@ internal static class EtcdErrors
     public static RpcException Of(Problem problem)
     {
         ProblemType type = problem.Type;
+        if (type == ProblemType.Overloaded || type == ProblemType.RateLimited)
+        {
+            return TooManyRequests(problem);
+        }
+
         (StatusCode code, string message) = type switch
         {
             _ when problem == OutcomeMapper.NotSupportedByAll => (StatusCode.Unavailable, problem.Detail),
             _ when type == ProblemType.Timeout || type == ProblemType.NotProposed || type == ProblemType.NoLeader
                 => (StatusCode.Unavailable, "request timed out"),
-            _ when type == ProblemType.Overloaded || type == ProblemType.RateLimited => (StatusCode.ResourceExhausted, "too many requests"),
 
             // etcd's clients do not retry this code. The message is not etcd's "database space exceeded", which would mean that the whole cluster is full.
             _ when type == ProblemType.LeaseLimit || type == ProblemType.PrefixQuotaReached => (StatusCode.ResourceExhausted, problem.Detail),

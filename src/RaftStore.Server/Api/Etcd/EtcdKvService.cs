@@ -4,18 +4,21 @@ using RaftStore.Kv;
 using RaftStore.Kv.Mvcc;
 using RaftStore.Node;
 using RaftStore.Server.Middleware;
+using RaftStore.Services.Fairness;
 
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>Reads and writes of keys: etcd's service <c>KV</c>.</summary>
-internal sealed class EtcdKvService(NodeService node, KvService store)
+internal sealed class EtcdKvService(NodeService node, KvService store, FairQueuing fairness)
 {
     /// <summary>Reads a range.</summary>
     public async Task<RangeResponse> RangeAsync(EtcdCall call, RangeRequest request)
     {
         RangeQuery query = EtcdMessages.ToQuery(request);
         bool isShort = request.RangeEnd.IsEmpty && query is { IsSimple: true, CountOnly: false, KeysOnly: false };
-        ReadOutcome read = await store.ReadAsync(call.Service, ConstraintsOf(request), isShort ? ContinuationThread.EventLoop : ContinuationThread.ThreadPool);
+        ReadOutcome read = isShort
+            ? await store.ReadAsync(call.Service, ConstraintsOf(request), ContinuationThread.EventLoop)
+            : await store.ScanAsync(call.Service, ConstraintsOf(request));
         KvReader reader = read.Reader ?? throw ErrorOf(call, query, read.Problem!);
         RangeResponse? response = null;
         try
@@ -30,7 +33,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store)
                 }
 
                 // Move to the thread pool, because copying and sending the items would block the event loop.
-                await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+                await fairness.NextTurn(call.Service.Caller);
             }
 
             return response = await ReadAsync(call, reader.Read(query), store) with { Header = header };
@@ -51,7 +54,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store)
             throw new RpcException(new Status(StatusCode.Unimplemented, $"RangeStream does not support {what}"));
         }
 
-        using ReadOutcome read = await store.ReadAsync(call.Service, ConstraintsOf(request));
+        using ReadOutcome read = await store.ScanAsync(call.Service, ConstraintsOf(request));
         RangeCursor cursor = (read.Reader ?? throw ErrorOf(call, query, read.Problem!)).Read(query);
         if (await store.Responses.HoldAsync(call.Http!, 2 * MessageMemoryLimiter.BytesForChunks(cursor.Measure().LongestBytes)) is { } refused)
         {
@@ -64,6 +67,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store)
             if (bytes >= ResponseMemoryLimiter.ChunkBytes)
             {
                 await responses.WriteAsync(new RangeStreamResponse { RangeResponse = new RangeResponse { Kvs = chunk } }, call.Cancelled);
+                await fairness.NextTurn(call.Service.Caller);
                 (chunk, bytes) = (store.MayStillRead(call.Service, query.Range) ? [] : throw new AccessDeniedException(isAuthenticated: true), 0);
             }
 

@@ -31,7 +31,7 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
             if (await memory.HoldAsync(context, message, isJson: true))
             {
                 context.Response.ContentType = MediaTypes.Json;
-                await WriteLongAsync(context.Response.BodyWriter, message);
+                await WriteLongAsync(context.Response, message);
 
                 // Flush here, so that the memory permit is held until the client has read the response.
                 await context.Response.BodyWriter.FlushAsync(context.RequestAborted);
@@ -46,7 +46,7 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
         }
         catch (RpcException refused)
         {
-            EtcdErrorFormat.WriteJson(context.Response, refused.Status);
+            EtcdErrorFormat.WriteJson(context.Response, refused);
         }
 
         return null;
@@ -85,27 +85,27 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
     }
 
     /// <summary>Writes a response only as fast as the client reads. A transaction's operations and <see cref="DeferredItems"/> are written last.</summary>
-    private static async Task WriteLongAsync<T>(PipeWriter body, T response)
+    private static async Task WriteLongAsync<T>(HttpResponse http, T response)
     {
         if (response is TxnResponse { Responses: [_, ..] operations } transaction)
         {
-            await WriteListAsync(body, Encode(transaction with { Responses = null }), "responses", operations, operation => WriteAsync(body, operation));
+            await WriteListAsync(http, Encode(transaction with { Responses = null }), "responses", operations, operation => WriteAsync(http, operation));
         }
         else if (DeferredItems.In(response).FirstOrDefault() is { } deferred)
         {
-            await WriteListAsync(body, Encode(response), response is RangeResponse ? "kvs" : "prev_kvs", deferred.Items(), item =>
+            await WriteListAsync(http, Encode(response), response is RangeResponse ? "kvs" : "prev_kvs", deferred.Items(), item =>
             {
-                EtcdJson.Write(body, item);
+                EtcdJson.Write(http.BodyWriter, item);
                 return Task.CompletedTask;
             });
         }
         else
         {
-            EtcdJson.Write(body, response);
+            EtcdJson.Write(http.BodyWriter, response);
         }
     }
 
-    private static async Task WriteAsync(PipeWriter body, ResponseOp operation)
+    private static async Task WriteAsync(HttpResponse http, ResponseOp operation)
     {
         await (operation switch
         {
@@ -114,31 +114,31 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
             { ResponseDeleteRange: { } delete } => WriteFieldAsync("response_delete_range", delete),
             _ => WriteFieldAsync("response_txn", operation.ResponseTxn),
         });
-        body.Write("}"u8);
+        http.BodyWriter.Write("}"u8);
 
         Task WriteFieldAsync<T>(string name, T value)
         {
-            Encoding.UTF8.GetBytes($"{{\"{name}\":", body);
-            return WriteLongAsync(body, value);
+            Encoding.UTF8.GetBytes($"{{\"{name}\":", http.BodyWriter);
+            return WriteLongAsync(http, value);
         }
     }
 
     /// <param name="head">A JSON object with at least one field. The list is appended as the object's last field.</param>
-    private static async Task WriteListAsync<T>(PipeWriter body, ReadOnlyMemory<byte> head, string name, IEnumerable<T> elements, Func<T, Task> write)
+    private static async Task WriteListAsync<T>(HttpResponse http, ReadOnlyMemory<byte> head, string name, IEnumerable<T> elements, Func<T, Task> write)
     {
-        body.Write(head.Span[..^1]);
-        Encoding.UTF8.GetBytes($",\"{name}\":[", body);
+        http.BodyWriter.Write(head.Span[..^1]);
+        Encoding.UTF8.GetBytes($",\"{name}\":[", http.BodyWriter);
         foreach ((int i, T element) in elements.Index())
         {
-            body.Write(i == 0 ? ""u8 : ","u8);
+            http.BodyWriter.Write(i == 0 ? ""u8 : ","u8);
             await write(element);
-            if (!await body.SendAsync())
+            if (!await http.SendInTurnsAsync())
             {
                 throw new OperationCanceledException();
             }
         }
 
-        body.Write("]}"u8);
+        http.BodyWriter.Write("]}"u8);
     }
 
     /// <summary>Reads the body. An empty body is a request without fields.</summary>
@@ -152,6 +152,7 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
             return (null, refused);
         }
 
+        await context.TurnToParse(body.Bytes.Length);
         try
         {
             return (body.Bytes.Span.Trim(" \t\r\n"u8).IsEmpty ? [new T()] : EtcdJson.Read<T>(body.Bytes.Span, maxCount), null);

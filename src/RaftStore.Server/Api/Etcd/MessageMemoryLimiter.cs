@@ -20,6 +20,8 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
 
     private static readonly TimeSpan PublicTimeout = TimeSpan.FromSeconds(10);
 
+    private static readonly Problem NoMemory = new(ProblemType.Overloaded, "This node's memory budget for requests is in use (--max-memory). Try again.");
+
     private static readonly Problem TooLongForPublic = new(ProblemType.ValueTooLarge, $"This request may have at most {FreeBytes} bytes.");
 
     /// <summary>Checks the length of a request that needs no authentication.</summary>
@@ -150,7 +152,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
 
                 // Charge the memory per request, not per connection, because an application may send all its puts over one connection.
                 _permit?.Dispose();
-                _permit = memory.TryAcquire(this, bytes) ?? throw EtcdErrors.TooManyRequests();
+                _permit = memory.TryAcquire(this, bytes) ?? throw EtcdErrors.TooManyRequests(NoMemory);
             }
         }
     }

@@ -7,6 +7,7 @@ using RaftStore.Raft.Membership;
 using RaftStore.Server.Connections;
 using RaftStore.Server.Middleware;
 using RaftStore.Services.Backup;
+using RaftStore.Services.Fairness;
 using RaftStore.Services.Memory;
 using NodeStatus = RaftStore.Node.NodeStatus;
 
@@ -16,8 +17,11 @@ namespace RaftStore.Server.Api.Http;
 /// <param name="backups">Null without <c>--backup-to</c>.</param>
 internal sealed class ClusterEndpoints(
     NodeService host, ServerSettings settings, CommonHeaders common, MemoryService memoryUse, BodyReader bodies, ClientConnections connections,
-    BackupScheduler? backups = null)
+    FairQueuing fairness, BackupScheduler? backups = null)
 {
+    /// <summary>The number of clients in the status's <c>queued</c>.</summary>
+    private const int MaxQueuedClients = 5;
+
     private readonly long _startedMs = Environment.TickCount64;
 
     /// <summary>Handles <c>GET /v1/cluster</c>: the leader's view of every member, or this node's view if there is no leader.</summary>
@@ -132,6 +136,12 @@ internal sealed class ClusterEndpoints(
     private bool IsHealthy(ClusterView view, ClusterMemberView member) =>
         view.FromLeader && (member.Member.Id == view.Leader || (member.LastContactMs >= 0 && member.LastContactMs <= settings.MinElectionTimeoutMs));
 
+    private QueuedClient[] QueuedClients() =>
+    [
+        .. fairness.Levels.SelectMany(level => level.WaitingClients().Select(one => new QueuedClient(one.Client, level.Name, one.Waiting)))
+            .OrderByDescending(one => one.Waiting).Take(MaxQueuedClients),
+    ];
+
     private Contracts.NodeStatus Describe(NodeStatus status, StateHash? hash, bool showsTotals)
     {
         MemoryUsage memory = memoryUse.Measure(bodies.ArrivingBytes);
@@ -158,6 +168,7 @@ internal sealed class ClusterEndpoints(
             Memory = new(memory.ResidentBytes, memory.LimitBytes, showsTotals ? memory.Parts.ToDictionary() : null),
             DisconnectedPeers = host.DisconnectedPeers.Select(member => member.Name).ToArray() is { Length: > 0 } names ? names : null,
             BackupsFailing = backups?.Error is null ? null : true,
+            Queued = showsTotals && QueuedClients() is { Length: > 0 } queued ? queued : null,
             DiskStuck = status.IsDiskStuck ? true : null,
             SyncLatency = new(status.SyncLatency.P50Microseconds, status.SyncLatency.P99Microseconds, status.SyncLatency.MaxMicroseconds),
             Loading = status.Loading is { } loading ? new(loading.LastIncluded.Index, loading.LoadedBytes, loading.LengthBytes) : null,

@@ -94,7 +94,7 @@ internal sealed class InspectionEndpoints(
             return malformed;
         }
 
-        using ReadOutcome read = await store.ReadAsync(request.Call, query.Constraints with { ReadsKeys = true, IsInspection = true });
+        using ReadOutcome read = await store.ScanAsync(request.Call, query.Constraints with { IsInspection = true });
         return KvReadHandler.SetStaleness(context.Response, read) ?? SlowClientLimiter.Check(context) ?? await respond(query, read.Reader!);
     }
 }

@@ -28,7 +28,9 @@ internal static class JsonBody
     {
         using BodyBuffer buffer = bodies.NewBuffer();
         T body = default!;
-        Problem? problem = await bodies.ReadJsonAsync(context, request.Policy, buffer) ?? Parse(buffer.Bytes.Span, out body, limits);
+        Problem? problem = await bodies.ReadJsonAsync(context, request.Policy, buffer);
+        await context.TurnToParse(problem is null ? buffer.Bytes.Length : 0);
+        problem ??= Parse(buffer.Bytes.Span, out body, limits);
         return (body, problem);
     }
 

@@ -45,7 +45,7 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
             constraints = constraints with { Revision = cursor.Revision, Continues = true };
         }
 
-        using ReadOutcome read = await store.ReadAsync(request.Call, constraints with { ReadsKeys = true });
+        using ReadOutcome read = await store.ScanAsync(request.Call, constraints);
         if (KvReadHandler.SetStaleness(context.Response, read) is { } refused)
         {
             return refused;
@@ -113,7 +113,7 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
         foreach ((int i, KvItem item) in items.Items().Take(page.Items).Index())
         {
             writer.Write(i == 0 ? ""u8 : ","u8);
-            if (!await writer.WriteItemAsync(item, request.KeysOnly, request.Utf8) || !await writer.SendAsync())
+            if (!await writer.WriteItemAsync(item, request.KeysOnly, request.Utf8) || !await context.Response.SendInTurnsAsync())
             {
                 return null;
             }
@@ -146,7 +146,7 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
                     break;
                 }
 
-                if (!await writer.WriteItemAsync(item, request.KeysOnly, request.Utf8) || !await writer.SendAsync())
+                if (!await writer.WriteItemAsync(item, request.KeysOnly, request.Utf8) || !await context.Response.SendInTurnsAsync())
                 {
                     break;
                 }

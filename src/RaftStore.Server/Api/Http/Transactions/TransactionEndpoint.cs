@@ -33,7 +33,7 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
 
         common.Apply(context.Response, outcome.Result.Revision);
         context.Response.ContentType = MediaTypes.Json;
-        TransactionWriter writer = new(context.Response.BodyWriter, isUtf8: body.Encoding is not null, outcome.Reader);
+        TransactionWriter writer = new(context.Response, isUtf8: body.Encoding is not null, outcome.Reader);
         await writer.WriteAsync(body, outcome.Result, explains);
         return null;
     }

@@ -7,46 +7,48 @@ using KvItem = RaftStore.Kv.KvItem;
 namespace RaftStore.Server.Api.Http.Transactions;
 
 /// <summary>Streams one <see cref="TransactionResponse"/>, which may be too large to fit into memory.</summary>
-/// <param name="writer">The response's body.</param>
+/// <param name="response">The response to write to.</param>
 /// <param name="isUtf8">True to write keys and values as plain strings, if they are valid UTF-8.</param>
 /// <param name="reader">Reads the deferred parts of the result; null if there are no such parts.</param>
-internal sealed class TransactionWriter(PipeWriter writer, bool isUtf8, KvReader? reader)
+internal sealed class TransactionWriter(HttpResponse response, bool isUtf8, KvReader? reader)
 {
+    private readonly PipeWriter _writer = response.BodyWriter;
+
     /// <summary>Writes the whole response.</summary>
     /// <param name="explains">True to report which comparison failed.</param>
     /// <returns>False if the client has disconnected.</returns>
     public async ValueTask<bool> WriteAsync(TransactionRequest request, KvResult result, bool explains)
     {
         bool succeeded = result.Status == KvStatus.Done;
-        writer.Write(succeeded ? "{\"succeeded\":true,\"revision\":"u8 : "{\"succeeded\":false,\"revision\":"u8);
-        writer.WriteNumber(result.Revision);
+        _writer.Write(succeeded ? "{\"succeeded\":true,\"revision\":"u8 : "{\"succeeded\":false,\"revision\":"u8);
+        _writer.WriteNumber(result.Revision);
         if (explains && !succeeded)
         {
-            writer.Write(",\"explain\":{\"compare\":"u8);
-            writer.WriteNumber(result.Deleted);
-            writer.Write(",\"saw\":"u8);
+            _writer.Write(",\"explain\":{\"compare\":"u8);
+            _writer.WriteNumber(result.Deleted);
+            _writer.Write(",\"saw\":"u8);
             if (!await WriteItemOrNullAsync(result.Previous))
             {
                 return false;
             }
 
-            writer.Write("}"u8);
+            _writer.Write("}"u8);
         }
 
-        writer.Write(",\"responses\":["u8);
+        _writer.Write(",\"responses\":["u8);
         IReadOnlyList<TransactionOperation> operations = (succeeded ? request.Success : request.Failure) ?? [];
         for (int i = 0; i < operations.Count; i++)
         {
-            writer.Write(i == 0 ? "{"u8 : ",{"u8);
+            _writer.Write(i == 0 ? "{"u8 : ",{"u8);
             if (!await WriteOperationAsync(operations[i], result.Parts[i], explains))
             {
                 return false;
             }
 
-            writer.Write("}"u8);
+            _writer.Write("}"u8);
         }
 
-        writer.Write("]}"u8);
+        _writer.Write("]}"u8);
         return true;
     }
 
@@ -56,25 +58,25 @@ internal sealed class TransactionWriter(PipeWriter writer, bool isUtf8, KvReader
         switch (operation)
         {
             case { Put: { } put }:
-                writer.Write("\"put\":{\"version\":"u8);
-                writer.WriteNumber(result.Version);
+                _writer.Write("\"put\":{\"version\":"u8);
+                _writer.WriteNumber(result.Version);
                 if (put.Prev)
                 {
-                    writer.Write(",\"prev\":"u8);
+                    _writer.Write(",\"prev\":"u8);
                     if (!await WriteItemOrNullAsync(result.Previous))
                     {
                         return false;
                     }
                 }
 
-                writer.Write("}"u8);
+                _writer.Write("}"u8);
                 return true;
             case { Delete: { } delete }:
-                writer.Write("\"delete\":{\"deleted\":"u8);
-                writer.WriteNumber(result.Deleted);
+                _writer.Write("\"delete\":{\"deleted\":"u8);
+                _writer.WriteNumber(result.Deleted);
                 if (delete.Prev)
                 {
-                    writer.Write(",\"prev\":"u8);
+                    _writer.Write(",\"prev\":"u8);
 
                     if (!await WriteItemsAsync(cursor?.Items() ?? ItemsOf(result)))
                     {
@@ -82,19 +84,19 @@ internal sealed class TransactionWriter(PipeWriter writer, bool isUtf8, KvReader
                     }
                 }
 
-                writer.Write("}"u8);
+                _writer.Write("}"u8);
                 return true;
             case { Get: not null }:
-                writer.Write("\"get\":{\"items\":"u8);
+                _writer.Write("\"get\":{\"items\":"u8);
                 if (!await WriteItemsAsync(cursor?.Items() ?? ItemsOf(result)))
                 {
                     return false;
                 }
 
-                writer.Write(cursor?.More ?? result.Parts.Count < result.Deleted ? ",\"more\":true}"u8 : "}"u8);
+                _writer.Write(cursor?.More ?? result.Parts.Count < result.Deleted ? ",\"more\":true}"u8 : "}"u8);
                 return true;
             default:
-                writer.Write("\"txn\":"u8);
+                _writer.Write("\"txn\":"u8);
                 return await WriteAsync(operation.Txn!, result, explains);
         }
     }
@@ -104,17 +106,17 @@ internal sealed class TransactionWriter(PipeWriter writer, bool isUtf8, KvReader
 
     private async ValueTask<bool> WriteItemsAsync(IEnumerable<KvItem> items)
     {
-        writer.Write("["u8);
+        _writer.Write("["u8);
         foreach ((int i, KvItem item) in items.Index())
         {
-            writer.Write(i == 0 ? ""u8 : ","u8);
+            _writer.Write(i == 0 ? ""u8 : ","u8);
             if (!await WriteItemOrNullAsync(item))
             {
                 return false;
             }
         }
 
-        writer.Write("]"u8);
+        _writer.Write("]"u8);
         return true;
     }
 
@@ -122,10 +124,10 @@ internal sealed class TransactionWriter(PipeWriter writer, bool isUtf8, KvReader
     {
         if (item is { } present)
         {
-            return await writer.WriteItemAsync(present, keysOnly: false, isUtf8) && await writer.SendAsync();
+            return await _writer.WriteItemAsync(present, keysOnly: false, isUtf8) && await response.SendInTurnsAsync();
         }
 
-        writer.Write("null"u8);
+        _writer.Write("null"u8);
         return true;
     }
 }

@@ -1,0 +1,238 @@
+namespace RaftStore.Node.Fairness;
+
+/// <summary>The load of a <see cref="PriorityLevel"/>.</summary>
+/// <param name="Seats">The current limit.</param>
+/// <param name="UsedSeats">The seats of the running requests.</param>
+/// <param name="Waiting">The number of queued requests.</param>
+/// <param name="Queued">How many requests have been queued so far.</param>
+/// <param name="Rejected">How many of those were rejected.</param>
+/// <param name="Waited">Their total time in the queue.</param>
+public readonly record struct LevelLoad(long Seats, long UsedSeats, int Waiting, long Queued, long Rejected, TimeSpan Waited);
+
+/// <summary>A number of seats for one kind of work, and a <see cref="FairQueue"/> in front of them. A request starts if any seat is free, even if it needs
+/// more. While nothing waits, taking and releasing seats needs no lock and no allocation. Thread-safe.</summary>
+public sealed class PriorityLevel : IDisposable
+{
+    /// <summary>How often waiting requests are checked for timeouts.</summary>
+    private static readonly TimeSpan SweepInterval = TimeSpan.FromMilliseconds(50);
+
+    private readonly Lock _gate = new();
+    private readonly FairQueue _queue = new();
+    private readonly TurnPacer _pacer = new();
+    private readonly AdaptiveLimit _limit;
+    private readonly TimeProvider _time;
+    private readonly ITimer _sweeper;
+    private readonly long _startedTimestamp;
+    private readonly long _startedUs;
+    private long _usedSeats;
+    private int _waiting;
+    private bool _isSweeping;
+    private (long Queued, long Rejected, long WaitedUs) _totals;
+
+    /// <summary>Creates an idle level.</summary>
+    /// <param name="name">The name in metrics and messages.</param>
+    /// <param name="limit">The number of seats.</param>
+    /// <param name="time">The clock. It affects only who waits, never safety.</param>
+    public PriorityLevel(string name, AdaptiveLimit limit, TimeProvider time)
+    {
+        (Name, _limit, _time) = (name, limit, time);
+        (_startedTimestamp, _startedUs) = (time.GetTimestamp(), time.GetUtcNow().ToUnixTimeMilliseconds() * 1000);
+        _sweeper = time.CreateTimer(_ => Sweep(), state: null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+    }
+
+    /// <summary>The name in metrics and messages.</summary>
+    public string Name { get; }
+
+    /// <summary>The maximum number of waiting requests. The default is that of <see cref="NodeOptions.MaxWaiters"/>.</summary>
+    public int MaxWaiting { get; init; } = 100_000;
+
+    /// <summary>The maximum memory of the waiting requests, in bytes.</summary>
+    public long MaxWaitingBytes { get; init; } = long.MaxValue;
+
+    /// <summary>A level whose turns compete with this level for the processors. If it has a backlog while this level is slow, it is paced.</summary>
+    public PriorityLevel? Background { get; init; }
+
+    /// <summary>True if a new request need not wait.</summary>
+    public bool HasFreeSeat => Volatile.Read(ref _waiting) == 0 && Volatile.Read(ref _usedSeats) < Limit;
+
+    /// <summary>The current load, and the totals since the start.</summary>
+    public LevelLoad Load
+    {
+        get
+        {
+            lock (_gate)
+            {
+                return new(Limit, _usedSeats, _queue.Count, _totals.Queued, _totals.Rejected, TimeSpan.FromMicroseconds(_totals.WaitedUs));
+            }
+        }
+    }
+
+    /// <summary>Runs a request that was dispatched or rejected. It uses the pool's global queue, so the request does not overtake other work.</summary>
+    internal Action<QueuedRequest> Resume { get; init; } = static request => ThreadPool.UnsafeQueueUserWorkItem(request, preferLocal: false);
+
+    /// <summary>Monotonic microseconds, roughly since 1970.</summary>
+    internal long NowUs => _startedUs + (_time.GetElapsedTime(_startedTimestamp).Ticks / TimeSpan.TicksPerMicrosecond);
+
+    /// <summary>A paced level also gives up half of its seats, so that its turns never occupy all processors at once.</summary>
+    private long Limit => _pacer.IsPacing ? (_limit.Seats + 1) / 2 : _limit.Seats;
+
+    /// <summary>Takes seats without waiting. If that fails, await a <see cref="QueuedRequest"/>.</summary>
+    /// <remarks>Threads that race for the last seat may all get it. The limit is approximate anyway.</remarks>
+    public bool TryTake(long cost, out Seats seats)
+    {
+        bool isFree = HasFreeSeat;
+        seats = isFree ? Take(cost, NowUs, lane: null) : default;
+        return isFree;
+    }
+
+    /// <summary>How many requests of each client are waiting.</summary>
+    public (string Client, int Waiting)[] WaitingClients()
+    {
+        lock (_gate)
+        {
+            return [.. _queue.Clients];
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _sweeper.Dispose();
+
+    internal void Enqueue(QueuedRequest request)
+    {
+        lock (_gate)
+        {
+            request.ArrivedUs = NowUs;
+            _queue.Enqueue(request);
+            _totals.Queued++;
+            while (_queue.Count > MaxWaiting || _queue.Bytes > MaxWaitingBytes)
+            {
+                // Make room at the expense of the greediest flow, not of whoever comes next.
+                FairQueue.Lane lane = _queue.MostExpensiveLane();
+                if (lane.Requests.Last!.Value.MaxWaitMs is null)
+                {
+                    // The rest of a response that has begun cannot be rejected. The limits on streams and connections bound such requests.
+                    break;
+                }
+
+                long backlogUs = request.ArrivedUs - lane.First.ArrivedUs;
+                Reject(_queue.Drop(lane, isFirst: false), QueueRejection.QueueFull, backlogUs, request.ArrivedUs);
+            }
+
+            // The exchange is a full fence: either Release sees this request, or Dispatch sees the released seats.
+            Interlocked.Exchange(ref _waiting, _queue.Count);
+            Dispatch(request.ArrivedUs);
+            if (!_isSweeping)
+            {
+                _isSweeping = _sweeper.Change(SweepInterval, SweepInterval);
+            }
+        }
+    }
+
+    internal void Release(in Seats seats, bool isSample, long extraCost)
+    {
+        Interlocked.Add(ref _usedSeats, -seats.Count);
+        bool hasWaiters = Volatile.Read(ref _waiting) > 0;
+        if (isSample && _limit.Record(seats.Count, seats.GrantedUs, NowUs, hasWaiters))
+        {
+            Background?.SlowDown();
+        }
+
+        if (hasWaiters || (extraCost > 0 && seats.Lane is not null))
+        {
+            lock (_gate)
+            {
+                seats.Lane?.Charge(extraCost);
+                Dispatch(NowUs);
+            }
+        }
+    }
+
+    /// <summary>Releases the seats of a turn, after a pause if the level is paced.</summary>
+    internal void EndTurn(Seats seats, long ranUs, long extraCost)
+    {
+        TimeSpan pause;
+        lock (_gate)
+        {
+            pause = _pacer.PauseAfter(ranUs, NowUs);
+        }
+
+        if (pause == TimeSpan.Zero)
+        {
+            Release(seats, isSample: false, extraCost);
+            return;
+        }
+
+        // The timer queue keeps the timer alive until it has fired.
+        _ = _time.CreateTimer(_ => Release(seats, isSample: false, extraCost), state: null, pause, Timeout.InfiniteTimeSpan);
+    }
+
+    private void SlowDown()
+    {
+        if (Volatile.Read(ref _waiting) > 0)
+        {
+            lock (_gate)
+            {
+                _pacer.SlowDown(NowUs);
+            }
+        }
+    }
+
+    private Seats Take(long cost, long nowUs, FairQueue.Lane? lane)
+    {
+        Interlocked.Add(ref _usedSeats, cost);
+        return new Seats(this, cost, nowUs, lane);
+    }
+
+    private void Dispatch(long nowUs)
+    {
+        while (_queue.Count > 0 && Volatile.Read(ref _usedSeats) < Limit)
+        {
+            QueuedRequest request = _queue.Dequeue();
+            if (request.HasExpired(nowUs))
+            {
+                Reject(request, QueueRejection.TimedOut, nowUs - request.ArrivedUs, nowUs);
+                continue;
+            }
+
+            request.Seats = Take(request.Cost, nowUs, request.Lane);
+            _totals.WaitedUs += nowUs - request.ArrivedUs;
+            Resume(request);
+        }
+
+        Volatile.Write(ref _waiting, _queue.Count);
+    }
+
+    private void Reject(QueuedRequest request, QueueRejection reason, long backlogUs, long nowUs)
+    {
+        (request.Rejection, request.BacklogMs) = (reason, backlogUs / 1000);
+        _totals.Rejected++;
+        _totals.WaitedUs += nowUs - request.ArrivedUs;
+        Resume(request);
+    }
+
+    /// <summary>Rejects the requests that have waited too long, even if no seat is released.</summary>
+    private void Sweep()
+    {
+        lock (_gate)
+        {
+            long nowUs = NowUs;
+            foreach (FairQueue.Lane lane in _queue.ActiveLanes.Where(lane => lane.First.HasExpired(nowUs)).ToArray())
+            {
+                while (lane.Requests.Count > 0 && lane.First.HasExpired(nowUs))
+                {
+                    QueuedRequest expired = _queue.Drop(lane, isFirst: true);
+                    Reject(expired, QueueRejection.TimedOut, nowUs - expired.ArrivedUs, nowUs);
+                }
+            }
+
+            Volatile.Write(ref _waiting, _queue.Count);
+            if (_queue.Count == 0)
+            {
+                // The overload is over, so old charges no longer matter.
+                _queue.Reset();
+                _isSweeping = false;
+                _sweeper.Change(Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+            }
+        }
+    }
+}

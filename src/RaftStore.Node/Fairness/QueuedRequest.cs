@@ -1,0 +1,114 @@
+using System.Runtime.CompilerServices;
+
+namespace RaftStore.Node.Fairness;
+
+/// <summary>The sender of a request, as fair queuing sees it. Clients get equal shares, and the connections of one client divide its share.</summary>
+/// <param name="Client">The account or the address, as operators see it.</param>
+/// <param name="Connection">A hash of the connection's identity.</param>
+public readonly record struct Flow(string Client, int Connection);
+
+/// <summary>Why a <see cref="PriorityLevel"/> rejected a request.</summary>
+public enum QueueRejection
+{
+    /// <summary>The request was not rejected.</summary>
+    None,
+
+    /// <summary>The level was full, and the request was the last one in the most expensive queue.</summary>
+    QueueFull,
+
+    /// <summary>The request's maximum wait passed.</summary>
+    TimedOut,
+}
+
+/// <summary>A request that must wait for seats. Await it once: the request joins a queue, and the caller continues on the thread pool. The result is true if
+/// the request has its <see cref="Seats"/>, and false if it was rejected.</summary>
+/// <param name="level">The level whose seats the request needs.</param>
+/// <param name="flow">The sender.</param>
+/// <param name="cost">The number of seats; at least 1.</param>
+public sealed class QueuedRequest(PriorityLevel level, Flow flow, long cost) : ICriticalNotifyCompletion, IThreadPoolWorkItem
+{
+    private Action? _continuation;
+
+    /// <summary>The level whose seats the request needs.</summary>
+    public PriorityLevel Level => level;
+
+    /// <summary>The sender.</summary>
+    public Flow Flow => flow;
+
+    /// <summary>The number of seats.</summary>
+    public long Cost => cost;
+
+    /// <summary>The memory that the request holds while it waits, in bytes.</summary>
+    public int Bytes { get; init; }
+
+    /// <summary>How long the request may wait, in milliseconds. If null, the request is never rejected.</summary>
+    public long? MaxWaitMs { get; init; }
+
+    /// <summary>If set, the seats are released as soon as the caller next awaits something, and each such period of its run time costs 1 more.</summary>
+    public TimeSpan? TimePerCost { get; init; }
+
+    /// <summary>The granted seats. The caller must release them, unless <see cref="TimePerCost"/> is set.</summary>
+    public Seats Seats { get; internal set; }
+
+    /// <summary>Why the request was rejected.</summary>
+    public QueueRejection Rejection { get; internal set; }
+
+    /// <summary>After a rejection: how long the oldest request in the same queue had waited, in milliseconds.</summary>
+    public long BacklogMs { get; internal set; }
+
+    /// <summary>Used by <c>await</c>. False until the request has been awaited.</summary>
+    public bool IsCompleted => _continuation is not null;
+
+    internal long ArrivedUs { get; set; }
+
+    internal FairQueue.Lane? Lane { get; set; }
+
+    /// <summary>Used by <c>await</c>.</summary>
+    public QueuedRequest GetAwaiter() => this;
+
+    /// <summary>Used by <c>await</c>.</summary>
+    public bool GetResult() => Rejection == QueueRejection.None;
+
+    /// <inheritdoc/>
+    public void OnCompleted(Action continuation) => UnsafeOnCompleted(continuation);
+
+    /// <inheritdoc/>
+    public void UnsafeOnCompleted(Action continuation)
+    {
+        _continuation = continuation;
+        level.Enqueue(this);
+    }
+
+    /// <summary>Runs the caller's continuation. Called by the thread pool.</summary>
+    public void Execute()
+    {
+        long startedUs = TimePerCost is null ? 0 : level.NowUs;
+        _continuation!();
+        if (TimePerCost is { } unit && Rejection == QueueRejection.None)
+        {
+            long ranUs = level.NowUs - startedUs;
+            level.EndTurn(Seats, ranUs, extraCost: ranUs / (long)unit.TotalMicroseconds);
+        }
+    }
+
+    internal bool HasExpired(long nowUs) => (nowUs - ArrivedUs) / 1000 >= MaxWaitMs;
+}
+
+/// <summary>The seats of one running request. The default value holds none.</summary>
+public readonly struct Seats
+{
+    private readonly PriorityLevel? _level;
+
+    internal Seats(PriorityLevel level, long count, long grantedUs, FairQueue.Lane? lane) => (_level, Count, GrantedUs, Lane) = (level, count, grantedUs, lane);
+
+    internal long Count { get; }
+
+    internal long GrantedUs { get; }
+
+    internal FairQueue.Lane? Lane { get; }
+
+    /// <summary>Gives the seats back. Call this exactly once.</summary>
+    /// <param name="isSample">True if the request went through the cluster, so that its latency says how loaded the cluster is.</param>
+    /// <param name="extraCost">The cost that was not known beforehand. It delays the later requests of the same queue.</param>
+    public void Release(bool isSample, long extraCost = 0) => _level?.Release(this, isSample, extraCost);
+}

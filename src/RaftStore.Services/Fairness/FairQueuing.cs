@@ -1,0 +1,161 @@
+using System.Runtime.CompilerServices;
+using RaftStore.Cluster.Limits;
+using RaftStore.Node.Fairness;
+using RaftStore.Services.Auth;
+using RaftStore.Services.Errors;
+
+namespace RaftStore.Services.Fairness;
+
+/// <summary>The node's priority levels, shared by all APIs: which work needs which seats, and what a rejected client is told. Thread-safe.</summary>
+/// <remarks>See <c>docs/overload.md</c> and ADR 35.</remarks>
+internal sealed partial class FairQueuing : IDisposable
+{
+    /// <summary>The seats that are always available. 256 small requests fill a group commit, and take a few milliseconds to apply.</summary>
+    private const long MinSeats = 256;
+
+    /// <summary>Enough for 150,000 small requests per second at a commit latency of 200 ms.</summary>
+    private const long MaxSeats = 32 << 10;
+
+    /// <summary>A scan is charged for its processor time in these units.</summary>
+    private static readonly TimeSpan ScanTimePerCost = TimeSpan.FromMicroseconds(50);
+
+    private readonly NodeHost _host;
+    private readonly ServerSettings _settings;
+    private readonly bool _isEnabled;
+    private readonly PriorityLevel _operators;
+    private readonly PriorityLevel _writes;
+    private readonly PriorityLevel _reads;
+    private readonly PriorityLevel _scans;
+    private readonly ILogger _log;
+    private readonly LogThrottle _warnings = new(intervalMs: 10_000);
+
+    public FairQueuing(NodeHost host, ServerSettings settings, ILoggerFactory loggers)
+    {
+        (_host, _settings, _isEnabled, _log) = (host, settings, !settings.DisablesFairQueuing, loggers.CreateLogger("RaftStore.Http"));
+        _scans = new PriorityLevel("scans", AdaptiveLimit.Fixed(_isEnabled ? Environment.ProcessorCount : int.MaxValue), TimeProvider.System);
+        (_operators, _writes, _reads) = (Adaptive("operators"), Adaptive("writes"), Adaptive("reads"));
+        Levels = [_operators, _writes, _reads, _scans];
+
+        long ApplyTimeUs() => host.StartedReplica.ApplyTimeUs;
+
+        PriorityLevel Adaptive(string name) =>
+            new(name, new AdaptiveLimit(MinSeats, MaxSeats, TimeSpan.FromMilliseconds(settings.QueueDelayTargetMs), ApplyTimeUs), TimeProvider.System)
+            {
+                MaxWaitingBytes = host.Budget.FairQueueBytes,
+                Background = _scans,
+            };
+    }
+
+    /// <summary>All levels.</summary>
+    public IReadOnlyList<PriorityLevel> Levels { get; }
+
+    /// <summary>Takes seats for a write, or for the ReadIndex of a linearizable read.</summary>
+    /// <param name="cost">See <see cref="RequestCost"/>.</param>
+    /// <param name="bytes">The length of the command; 0 for a read.</param>
+    public Admission Admit(in ServiceCall call, long cost, int bytes)
+    {
+        // The node's own writes are exempt. They are batches of lease renewals, or clean up after a request that was admitted.
+        if (!_isEnabled || call.Caller.Account == AuthAccount.ClusterNumber)
+        {
+            return default;
+        }
+
+        bool isUrgent = call.IsRenewal || (call.Permission & (RequiredPermission)AdminPermissions.All) != RequiredPermission.None;
+        PriorityLevel level = isUrgent ? _operators : bytes > 0 ? _writes : _reads;
+        return new Admission(this, level.TryTake(cost, out Seats seats)
+            ? null : new QueuedRequest(level, FlowOf(call.Caller), cost) { Bytes = bytes, MaxWaitMs = MaxWaitMs(call) }, seats);
+    }
+
+    /// <summary>Waits for a turn on the thread pool, for one slice of a long read. The turn ends when the caller next waits for anything, so a slow client
+    /// holds no seat.</summary>
+    public ScanTurn NextTurn(in Caller caller) => new(IsPoolIdle() ? null : Scan(caller, maxWaitMs: null));
+
+    /// <summary>Like <see cref="NextTurn"/>, for a read whose response has not begun.</summary>
+    /// <returns>Null, or the error to respond with.</returns>
+    public async ValueTask<Problem?> FirstTurnAsync(ServiceCall call)
+    {
+        QueuedRequest? queued = IsPoolIdle() ? null : Scan(call.Caller, _isEnabled ? MaxWaitMs(call) : null);
+        return queued is null || await queued ? null : Explain(queued);
+    }
+
+    /// <summary>The error for a rejected request. Also writes a throttled log line.</summary>
+    public Problem Explain(QueuedRequest rejected)
+    {
+        (string client, string level) = (rejected.Flow.Client, rejected.Level.Name);
+        if (_warnings.TryPass(_host.Clock.NowMs, out _))
+        {
+            LogRejected(_log, client, level, rejected.Level.Load.Rejected);
+        }
+
+        string why = rejected.Rejection == QueueRejection.QueueFull
+            ? $"its queue for {level} is full, and {client} has more than its share of it"
+            : $"the request waited {rejected.BacklogMs} ms for the share of {client} in the queue for {level}";
+        return new Problem(ProblemType.RateLimited, $"This node is overloaded: {why}. This request changed nothing. Send fewer requests at once.")
+        {
+            // What waits now will have left the queue after about the time that the oldest request has spent there.
+            RetryAfterSeconds = 1 + (int)(rejected.BacklogMs / 1000),
+        };
+    }
+
+    /// <inheritdoc/>
+    public void Dispose()
+    {
+        foreach (PriorityLevel level in Levels)
+        {
+            level.Dispose();
+        }
+    }
+
+    /// <summary>The hash is seeded per process, so a client cannot choose a port that shares the queues of another connection.</summary>
+    private static Flow FlowOf(in Caller caller) =>
+        new(caller.IsAuthenticated ? $"account {caller.Name}" : $"address {caller.From}", HashCode.Combine(caller.From, caller.Port));
+
+    [LoggerMessage(1110, LogLevel.Warning,
+        "This node is overloaded, and rejects requests of {Client} in the queue for {Level}, {Rejected} so far. kvctl top shows who is waiting")]
+    private static partial void LogRejected(ILogger logger, string client, string level, long rejected);
+
+    /// <summary>A quarter of the time is left for the cluster. A write that started just before its deadline would end with an unknown outcome.</summary>
+    private long MaxWaitMs(in ServiceCall call) => (call.DeadlineFrom(_host.Clock.NowMs, _settings) - _host.Clock.NowMs) * 3 / 4;
+
+    /// <summary>True if the caller can simply keep its thread, because no other work wants one.</summary>
+    private bool IsPoolIdle() => Thread.CurrentThread.IsThreadPoolThread && (!_isEnabled || (_scans.HasFreeSeat && ThreadPool.PendingWorkItemCount == 0));
+
+    private QueuedRequest Scan(in Caller caller, long? maxWaitMs) =>
+        new(_scans, FlowOf(caller), cost: 1) { MaxWaitMs = maxWaitMs, TimePerCost = ScanTimePerCost };
+}
+
+/// <summary>The result of <see cref="FairQueuing.Admit"/>. The default value is that of an exempt call.</summary>
+internal readonly struct Admission(FairQueuing fairness, QueuedRequest? queued, Seats seats)
+{
+    /// <summary>The request to await; null if the call may go on at once.</summary>
+    public QueuedRequest? Queued => queued;
+
+    /// <summary>Releases the call's seats. Call this exactly once.</summary>
+    /// <param name="hasSucceeded">True if the cluster responded to the call.</param>
+    /// <param name="extraCost">See <see cref="RequestCost.Extra"/>.</param>
+    /// <returns>The error, if the call was rejected in the queue.</returns>
+    public Problem? End(bool hasSucceeded, long extraCost = 0)
+    {
+        (queued?.Seats ?? seats).Release(hasSucceeded, extraCost);
+        return queued is { Rejection: not QueueRejection.None } ? fairness.Explain(queued) : null;
+    }
+}
+
+/// <summary>The result of <see cref="FairQueuing.NextTurn"/>. Await it once. The default value does not wait.</summary>
+internal readonly struct ScanTurn(QueuedRequest? queued) : ICriticalNotifyCompletion
+{
+    /// <summary>Used by <c>await</c>.</summary>
+    public bool IsCompleted => queued is null;
+
+    /// <summary>Used by <c>await</c>.</summary>
+    public ScanTurn GetAwaiter() => this;
+
+    /// <summary>Used by <c>await</c>.</summary>
+    public void GetResult() => queued?.GetResult();
+
+    /// <inheritdoc/>
+    public void OnCompleted(Action continuation) => queued!.OnCompleted(continuation);
+
+    /// <inheritdoc/>
+    public void UnsafeOnCompleted(Action continuation) => queued!.UnsafeOnCompleted(continuation);
+}

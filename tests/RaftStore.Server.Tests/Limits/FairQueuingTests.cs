@@ -1,0 +1,98 @@
+using System.Net;
+using System.Text;
+using Grpc.Core;
+using RaftStore.Etcd;
+using RaftStore.Node.Fairness;
+using RaftStore.Server.Tests.Support;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Fairness;
+
+namespace RaftStore.Server.Tests.Limits;
+
+/// <summary>What each API does while a priority level has no free seat. The tests take the seats themselves, so nothing depends on real load.</summary>
+public sealed class FairQueuingTests
+{
+    [Fact]
+    [Trait("Speed", "Slow")]
+    public async Task Write_GetsNoSeatInTime_IsRefusedOnEveryApiAndNeverApplied()
+    {
+        await using TestServer server = await TestServer.StartReadyAsync();
+        using EtcdCaller etcd = new(server.BaseAddress);
+        Seats seats = TakeAll(server, "writes");
+
+        Task<HttpResponseMessage> http = server.Client.PutAsync("/v1/kv/http", Json("x"));
+        Task<HttpResponseMessage> gateway = server.Client.PostAsync("/v3/kv/put", Json("""{"key":"eA=="}"""));
+        RpcException grpc = await Assert.ThrowsAsync<RpcException>(() => etcd.PutAsync("grpc", "x"));
+        seats.Release(isSample: false);
+
+        Assert.Contains("for the share of address 127.0.0.1 in the queue for writes", await ProblemAssert.IsAsync(ProblemType.RateLimited, await http));
+        Assert.NotNull((await http).Headers.RetryAfter?.Delta);
+        Assert.Equal(HttpStatusCode.TooManyRequests, (await gateway).StatusCode);
+        Assert.NotNull((await gateway).Headers.RetryAfter?.Delta);
+        Assert.Equal((StatusCode.ResourceExhausted, "etcdserver: too many requests"), (grpc.StatusCode, grpc.Status.Detail));
+        Assert.Matches("^[1-9][0-9]*000$", grpc.Trailers.GetValue("grpc-retry-pushback-ms"));
+        Assert.Contains("queue for writes", grpc.Trailers.GetValue("raftstore-reason"));
+        Assert.Equal(2, await etcd.PutAsync("first", "x"));
+        Assert.True(await server.HasMetricAsync("""raftstore_queue_rejected_total{level="writes"} 3"""));
+    }
+
+    [Fact]
+    public async Task Overload_OfEveryOrdinaryLevel_LetsRenewalsProbesAndOperatorsThrough()
+    {
+        await using TestServer server = await TestServer.StartReadyAsync(("request-timeout", "10m"));
+        using HttpResponseMessage granted = await server.Client.PostAsync("/v1/leases", Json("""{"ttl":"10m"}"""));
+        string renew = $"/v1/leases/{(await OneNode.JsonAsync(granted))["id"]}/keepalive";
+        Seats[] seats = [TakeAll(server, "writes"), TakeAll(server, "reads"), TakeAll(server, "scans")];
+        Task<HttpResponseMessage>[] waiting =
+            [server.Client.PutAsync("/v1/kv/x", Json("x")), server.Client.GetAsync("/v1/kv"), server.Client.GetAsync("/v1/kv?consistency=stale")];
+        await TestServer.UntilAsync(() => Task.FromResult(Levels(server).Sum(level => level.Load.Waiting) == 3), "all three requests are queued");
+
+        using HttpRequestMessage guarded = new(HttpMethod.Post, renew) { Headers = { { "Idempotency-Key", "once" } } };
+        Assert.Equal(HttpStatusCode.OK, (await server.Client.SendAsync(guarded)).StatusCode);
+        Assert.Equal(HttpStatusCode.OK, (await server.Client.PostAsync(renew, null)).StatusCode);
+        Assert.Equal(HttpStatusCode.OK, (await server.Client.GetAsync("/readyz")).StatusCode);
+        Assert.Equal(HttpStatusCode.OK, (await server.Client.PatchAsync("/v1/cluster/settings", Json("""{"historyAge":"1h"}"""))).StatusCode);
+        Assert.Contains("""{"client":"address 127.0.0.1","level":"writes","waiting":1}""", await server.Client.GetStringAsync("/v1/status"));
+
+        Array.ForEach(seats, held => held.Release(isSample: false));
+        Assert.All(await Task.WhenAll(waiting), response => Assert.Equal(HttpStatusCode.OK, response.StatusCode));
+        await TestServer.UntilAsync(() => Task.FromResult(Levels(server).All(level => level.Load.UsedSeats == 0)), "every seat is released");
+    }
+
+    [Fact]
+    public async Task Watch_FromThePast_ReadsHistoryInTurnsAndThenHoldsNoSeat()
+    {
+        await using TestServer server = await TestServer.StartReadyAsync();
+        using EtcdCaller etcd = new(server.BaseAddress);
+        long revision = await etcd.PutAsync("x", "old");
+        Seats seats = TakeAll(server, "scans");
+        using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = etcd.Open(EtcdMethods.Watch);
+        await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new() { Key = "x"u8.ToArray(), StartRevision = revision } });
+        Assert.True((await EtcdCaller.NextAsync(stream)).Created);
+        await TestServer.UntilAsync(() => server.HasMetricAsync("""raftstore_queue_waiting{level="scans"} 1"""), "the watch is queued");
+
+        seats.Release(isSample: false);
+
+        Assert.Single((await EtcdCaller.NextAsync(stream)).Events!);
+        await TestServer.UntilAsync(() => Task.FromResult(Levels(server).All(level => level.Load.UsedSeats == 0)), "every seat is released");
+    }
+
+    [Fact]
+    public async Task Write_FairQueuingIsDisabled_NeedsNoSeat()
+    {
+        await using TestServer server = await TestServer.StartReadyAsync(("disable-fair-queuing", "true"));
+        TakeAll(server, "writes");
+
+        Assert.Equal(HttpStatusCode.OK, (await server.Client.PutAsync("/v1/kv/x", Json("x"))).StatusCode);
+    }
+
+    private static StringContent Json(string body) => new(body, Encoding.UTF8, "application/json");
+
+    private static IReadOnlyList<PriorityLevel> Levels(TestServer server) => server.Service<FairQueuing>().Levels;
+
+    private static Seats TakeAll(TestServer server, string level)
+    {
+        Assert.True(Levels(server).Single(one => one.Name == level).TryTake(cost: 1_000_000, out Seats seats));
+        return seats;
+    }
+}
