@@ -90,8 +90,8 @@ public sealed class LeadershipPolicyTests
         _cluster.ExtraDelayMs = message => _cluster[(int)message.From.Value].Raft!.Role == RaftRole.Leader ? 200 : 0;
         _cluster.Run(3 * Minute);
 
-        // Without the backoff, leadership would move every six seconds.
-        Assert.InRange(Elections, 2, 9);
+        // Without the backoff, leadership would move every five seconds. With it, each node leads for 5, 11 and 35 seconds, after node 1's first term.
+        Assert.InRange(Elections, 2, 10);
     }
 
     [Fact]
