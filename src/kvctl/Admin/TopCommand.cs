@@ -88,7 +88,7 @@ internal static class TopCommand
             foreach (MemberRow row in view.Rows.Where(row => row.Status?.Queued is { Count: > 0 }))
             {
                 IEnumerable<string> clients = row.Status!.Queued!.Select(one => $"{Text(one.Waiting)} {one.Level} of {one.Client}");
-                session.Print(Escaper.Line($"queued on {row.Name ?? row.Address}: {string.Join(", ", clients)}"));
+                session.Print(Escaper.Line($"queued on {row.Name ?? row.Address}: {string.Join(", ", clients)}") + "\n");
             }
 
             if (i == tables)
