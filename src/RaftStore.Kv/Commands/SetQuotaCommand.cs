@@ -1,6 +1,5 @@
 using System.Collections;
 using RaftStore.Kv.Auth;
-using RaftStore.Kv.Mvcc;
 using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
@@ -52,16 +51,9 @@ public readonly record struct SetQuotaCommand(ReadOnlyMemory<byte> Prefix, long 
     {
         PrefixQuota? existing = state.Quotas.Find(Prefix.Span);
         (long bytes, long keys) = (existing?.UsedBytes ?? 0, existing?.UsedKeys ?? 0);
-        ItemVisitor add = (in KvItemSpan item) =>
+        foreach ((long Bytes, long Keys) part in existing is null && Limits.HasLimit ? state.Versions.MeasureLive(KeyRange.Prefix(Prefix)) : [])
         {
-            (bytes, keys) = (bytes + item.Length, keys + 1);
-            return true;
-        };
-
-        RangeScan? scan = existing is null && Limits.HasLimit ? new(state.Versions, KeyRange.Prefix(Prefix), ChangeId.Latest) : null;
-        while (scan is { IsOver: false })
-        {
-            scan.VisitBatch(add, RangeScan.KeysPerStep);
+            (bytes, keys) = (bytes + part.Bytes, keys + part.Keys);
             state.Steps++;
             yield return null;
         }

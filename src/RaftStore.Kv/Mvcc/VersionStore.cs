@@ -162,6 +162,24 @@ internal sealed class VersionStore : IDisposable
         return position < 0 ? new RangeScan(this, range, asOf).CountRest() : count;
     }
 
+    /// <summary>Measures the live keys and values of a range that is not empty, a few versions at a time. Unlike a scan, it compares no keys and reads no
+    /// history. Apply thread only, and the store must not change until the enumeration ends.</summary>
+    internal IEnumerable<(long Bytes, long Keys)> MeasureLive(KeyRange range)
+    {
+        IndexCursor at = Index.Seek(range.Start.Span).Normalized;
+        for (long left = (range.End is { } end ? Index.Seek(end.Span) : Index.End).Rank().Versions - at.Rank().Versions; left > 0;)
+        {
+            (long bytes, long keys) = (0, 0);
+            for (long last = Math.Max(0, left - RangeScan.KeysPerStep); left > last; left--, at = at.Next)
+            {
+                Index.PrefetchAfter(at);
+                (bytes, keys) = at.Slot.State == VersionState.Live ? (bytes + this[at.Slot.Address].StoredBytes, keys + 1) : (bytes, keys);
+            }
+
+            yield return (bytes, keys);
+        }
+    }
+
     /// <summary>Allows the following events to be appended in any order. <c>EndUnsorted</c> sorts them by key.</summary>
     internal void BeginUnsorted() => _unsortedFrom = Math.Min(_unsortedFrom, Events.End);
 
