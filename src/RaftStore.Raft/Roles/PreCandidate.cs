@@ -5,9 +5,9 @@ namespace RaftStore.Raft.Roles;
 
 /// <summary>Asks the voters whether this node could win an election, before any term is raised (thesis §9.6). As a result, a node that is partitioned from the
 /// leader does not disrupt the cluster.</summary>
-internal class PreCandidate : Role
+internal abstract class PreCandidate : Role
 {
-    public PreCandidate(CoreState state)
+    protected PreCandidate(CoreState state)
         : base(state)
     {
         Campaign = new Campaign(state, voter => new PreVoteRequest(State.Id, voter, State.Term + 1, State.Log.Last));
@@ -55,3 +55,6 @@ internal class PreCandidate : Role
         }
     }
 }
+
+/// <summary>A pre-vote that began with an election timeout.</summary>
+internal sealed class TimeoutPreCandidate(CoreState state) : PreCandidate(state);

@@ -109,7 +109,7 @@ internal abstract class Role(CoreState state)
             return new Candidate(State);
         }
 
-        return !State.Capacity.IsEnough && State.Election.TryYield() ? this : new PreCandidate(State);
+        return !State.Capacity.IsEnough && State.Election.TryYield() ? this : new TimeoutPreCandidate(State);
     }
 
     /// <summary>Refuses a ReadIndex request, because this node is not the leader.</summary>

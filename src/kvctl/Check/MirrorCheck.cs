@@ -31,7 +31,7 @@ internal sealed class MirrorCheck : IDisposable
         byte[] prefix = Session.KeyBytes("prefix", options.Prefix);
         _from = SourceOptions.Connect(session, [.. nodes.Select(node => node.Endpoint)], EtcdCredentials.Of(session));
         _to = SourceOptions.Connect(session, options.MirrorTo, EtcdCredentials.Of(session));
-        (_source, _destination, _random) = (new MirroredPrefix(_from, prefix), new Destination(_to, prefix), new Random(options.Seed));
+        (_source, _destination, _random) = (new Source(_from, prefix), new Destination(_to, prefix), new Random(options.Seed));
     }
 
     /// <inheritdoc/>

@@ -271,7 +271,7 @@ internal sealed class MirrorCommand
             Destination destination = new(target, prefix);
             try
             {
-                return await handler(session, source is null ? null : new MirroredPrefix(source, prefix), destination, cancellationToken);
+                return await handler(session, source is null ? null : new Source(source, prefix), destination, cancellationToken);
             }
             catch (Exception e) when (e is MirrorException or EtcdException)
             {

@@ -6,7 +6,7 @@ using RaftStore.Kvctl.Terminal;
 namespace RaftStore.Kvctl.Mirroring;
 
 /// <summary>A prefix in one store, without the checkpoints that it may contain.</summary>
-internal class MirroredPrefix(IEtcdClient store, byte[] prefix)
+internal abstract class MirroredPrefix(IEtcdClient store, byte[] prefix)
 {
     public IEtcdClient Store => store;
 
@@ -26,6 +26,9 @@ internal class MirroredPrefix(IEtcdClient store, byte[] prefix)
     /// <param name="maxBytes">Of a larger revision, only the first change is kept.</param>
     public IRevisionFeed Watch(long after, long maxBytes) => store.Watch(Range, new RevisionAssembler(after, maxBytes, key => MirrorKeys.Contains(key.Span)));
 }
+
+/// <summary>The source of a mirror. It is only read.</summary>
+internal sealed class Source(IEtcdClient store, byte[] prefix) : MirroredPrefix(store, prefix);
 
 /// <summary>The destination of a mirror: the prefix and its checkpoint.</summary>
 internal sealed class Destination(IEtcdClient store, byte[] prefix) : MirroredPrefix(store, prefix)

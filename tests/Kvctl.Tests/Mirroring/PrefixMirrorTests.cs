@@ -80,7 +80,7 @@ public sealed class PrefixMirrorTests
         Assert.Equal(before, world.To.Revision);
 
         PrefixMirror From(ModelStore store, string prefix = "p/") =>
-            new(new MirroredPrefix(store, Bytes(prefix)), new Destination(world.To, Bytes(prefix)), new MirrorOptions("other", AllowsSplit: true));
+            new(new Source(store, Bytes(prefix)), new Destination(world.To, Bytes(prefix)), new MirrorOptions("other", AllowsSplit: true));
     }
 
     [Fact]
@@ -159,7 +159,7 @@ public sealed class PrefixMirrorTests
 
         public override DateTimeOffset GetUtcNow() => DateTimeOffset.FromUnixTimeMilliseconds(_nowMs);
 
-        public PrefixMirror Start() => new(new MirroredPrefix(From, Bytes(_prefix)), Destination, new MirrorOptions($"{++_starts}", _allowsSplit)
+        public PrefixMirror Start() => new(new Source(From, Bytes(_prefix)), Destination, new MirrorOptions($"{++_starts}", _allowsSplit)
         {
             BatchBytes = 400,
             MaxTransactionBytes = MaxTransactionBytes,
@@ -214,7 +214,7 @@ public sealed class PrefixMirrorTests
             }
 
             Assert.Equal(Contents(From, From.Revision), Contents(To, To.Revision));
-            Assert.Equal(0, (await Cutover.CompareAsync(new MirroredPrefix(From, Bytes(_prefix)), Destination, default)).Different);
+            Assert.Equal(0, (await Cutover.CompareAsync(new Source(From, Bytes(_prefix)), Destination, default)).Different);
             return mirror;
         }
 

@@ -125,7 +125,8 @@ public sealed class MirrorTests(ITestOutputHelper output)
         await Eventually.HoldsAsync("half is copied", async () => await to.CountAsync("bank/") > Keys / 2, () => mirror.Output);
         await from.Client.CallAsync(EtcdMethods.Compact, new CompactionRequest { Revision = resumedAt });
         await Programs.RunAsync(to.Mirror(from, "bank/", "status", "--wait", "5m"));
-        output.WriteLine($"copied in {clock.Elapsed.TotalSeconds:0} s; {File.ReadLines($"/proc/{mirror.Id}/status").First(line => line.Contains("HWM"))}");
+        string[] process = await File.ReadAllLinesAsync($"/proc/{mirror.Id}/status");
+        output.WriteLine($"copied in {clock.Elapsed.TotalSeconds:0} s; {process.First(line => line.Contains("HWM"))}");
         await end.CancelAsync();
         await writing;
 
