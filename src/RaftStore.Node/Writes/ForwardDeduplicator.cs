@@ -22,10 +22,12 @@ internal sealed class ForwardDeduplicator
     private const int MaxTerms = 4;
 
     /// <summary>The maximum number of senders to remember across all terms. A restarted member counts as a new sender. Each sender takes 8 KiB.</summary>
+    /// <remarks>The sender that has been idle for longest is forgotten first. A sender that waits for a response keeps asking, so it is never idle.</remarks>
     public const int MaxSenders = 128;
 
     private readonly List<long> _terms = [];
     private readonly List<SeenRequestIdWindow> _senders = [];
+    private long _checks;
 
     public int SenderCount => _senders.Count;
 
@@ -52,8 +54,14 @@ internal sealed class ForwardDeduplicator
     /// <summary>Checks a command and remembers it.</summary>
     public DeduplicationResult Check(long term, NodeId from, ulong id)
     {
-        bool isNew = _terms.Contains(term) && SenderOf(term, from, id >> 32).TryAdd((long)(id & uint.MaxValue));
-        return isNew ? DeduplicationResult.New : DeduplicationResult.MaybeDuplicate;
+        if (!Remembers(term))
+        {
+            return DeduplicationResult.MaybeDuplicate;
+        }
+
+        SeenRequestIdWindow sender = SenderOf(term, from, id >> 32);
+        sender.LastCheck = ++_checks;
+        return sender.TryAdd((long)(id & uint.MaxValue)) ? DeduplicationResult.New : DeduplicationResult.MaybeDuplicate;
     }
 
     private SeenRequestIdWindow SenderOf(long term, NodeId from, ulong run)
@@ -68,7 +76,7 @@ internal sealed class ForwardDeduplicator
 
         if (_senders.Count == MaxSenders)
         {
-            _senders.RemoveAt(0);
+            _senders.Remove(_senders.MinBy(idle => idle.LastCheck)!);
         }
 
         SeenRequestIdWindow sender = new(term, from, run);
@@ -87,6 +95,8 @@ internal sealed class ForwardDeduplicator
         public NodeId From { get; } = from;
 
         public ulong Run { get; } = run;
+
+        public long LastCheck { get; set; }
 
         public bool TryAdd(long id)
         {

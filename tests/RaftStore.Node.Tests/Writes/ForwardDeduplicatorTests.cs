@@ -97,6 +97,21 @@ public sealed class ForwardDeduplicatorTests
         Assert.Equal(DeduplicationResult.New, gate.Check(2, Peer, Run + 1));
     }
 
+    // A forgotten command looks lost to a query, so its sender would forward it a second time.
+    [Fact]
+    public void Check_ManySendersComeAndGo_RemembersAnActiveSender()
+    {
+        ForwardDeduplicator gate = Leading(1);
+        for (uint other = 0; other < 2 * ForwardDeduplicator.MaxSenders; other++)
+        {
+            Assert.Equal(DeduplicationResult.New, gate.Check(1, Peer, Run + other));
+            Assert.Equal(DeduplicationResult.New, gate.Check(1, new NodeId(10 + other), Run));
+            Assert.Equal(DeduplicationResult.MaybeDuplicate, gate.Check(1, Peer, Run + other));
+        }
+
+        Assert.Equal(ForwardDeduplicator.MaxSenders, gate.SenderCount);
+    }
+
     private static ForwardDeduplicator Leading(long term)
     {
         ForwardDeduplicator gate = new();
