@@ -125,7 +125,9 @@ internal sealed class Replicator
 
     /// <summary>True for a read replica that could not use entries now: it is silent, or short of memory or disk space. No commit needs it, so the leader sends
     /// it only heartbeats, and keeps nothing for it.</summary>
-    public bool IsSuspended(Progress follower) => follower.IsReadReplica && !(follower.Capacity.IsEnough && IsResponsive(follower));
+    /// <remarks>A replica that was removed for its silence stays suspended. If it applied its removal, it would stop instead of joining again.</remarks>
+    public bool IsSuspended(Progress follower)
+        => follower.IsReadReplica && !(follower.Capacity.IsEnough && IsResponsive(follower) && follower.SilentMs < _state.Options.ReadReplicaTimeoutMs);
 
     /// <summary>True if the follower sent a message within the minimum election timeout.</summary>
     public bool IsResponsive(Progress follower) => follower.LastContactMs >= 0 && _state.NowMs - follower.LastContactMs < _state.Options.MinElectionTimeoutMs;

@@ -115,6 +115,21 @@ public sealed class ReadReplicaTests
         Assert.True(leader.Raft.AppliedConfiguration.WasRemoved(Replica));
     }
 
+    // A replica that applies its own removal stops for good, as an operator would want. This one must be refused instead, so that it joins again.
+    [Fact]
+    public void ReadReplica_ReturnsJustAfterItsTimeout_DoesNotGetItsRemoval()
+    {
+        Driver leader = Leader();
+        leader.KeepUp(TimeoutMs + 1500, 2, 3);
+        Assert.True(leader.Raft.AppliedConfiguration.WasRemoved(Replica));
+        leader.Forget();
+
+        Report(leader, Capacity.Enough);
+        leader.KeepUp(200, 2, 3);
+
+        Assert.Empty(leader.SentTo<AppendEntries>(4));
+    }
+
     [Fact]
     public void SoleVoter_FrozenForTheTimeout_KeepsItsReadReplica()
     {
