@@ -69,27 +69,32 @@ public sealed class DirectoryReplacementTests
             seen.Order(Comparer<ClusterId>.Create((left, right) => left.Value.CompareTo(right.Value))));
     }
 
+    // The second crash is a power cut while the next start finishes the work.
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
     public void Erase_CrashAtAnyOperation_LeavesEverythingOrNothing(bool isPowerCut)
     {
         HashSet<bool> seen = [];
-        for (int operation = 1; operation <= 60; operation++)
+        for (int first = 1; first <= 20; first++)
         {
-            CrashingFileSystem disk = new();
-            Make(disk, Root, DataDirectoryTests.Identity());
-            Crash(disk, operation, isPowerCut, new Random(operation), directory => directory.Erase());
-
-            bool isErased;
-            using (DataDirectory directory = DataDirectory.Open(disk, Root))
+            for (int second = 1; second <= 20; second++)
             {
-                isErased = directory.Identity is null;
-            }
+                CrashingFileSystem disk = new();
+                Make(disk, Root, DataDirectoryTests.Identity());
+                Random random = new((first * 1000) + second);
+                Crash(disk, first, isPowerCut, random, directory => directory.Erase());
+                Crash(disk, second, isPowerCut: true, random, _ => { });
 
-            // Open has checked that a directory without an identity is empty.
-            Assert.True(isErased || Held(disk) == DataDirectoryTests.Identity().Cluster);
-            seen.Add(isErased);
+                bool isErased;
+                using (DataDirectory directory = DataDirectory.Open(disk, Root))
+                {
+                    isErased = directory.Identity is null;
+                }
+
+                Assert.True(isErased ? disk.Paths.All(path => path == $"{Root}/LOCK") : Held(disk) == DataDirectoryTests.Identity().Cluster);
+                seen.Add(isErased);
+            }
         }
 
         Assert.Equal(2, seen.Count);

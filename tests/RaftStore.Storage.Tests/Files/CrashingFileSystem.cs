@@ -238,7 +238,13 @@ internal sealed class CrashingFileSystem : IFileSystem
         Change(path, names => names.Remove(path));
     }
 
-    public void DeleteDirectory(string path) => _directories.Remove(path);
+    /// <summary>Once the removal is durable, no name in the directory can come back.</summary>
+    public void DeleteDirectory(string path)
+    {
+        _directories.Remove(path);
+        _movesDirectories = true;
+        Change(path, names => names.Keys.Where(name => name.StartsWith(path + "/", StringComparison.Ordinal)).ToList().ForEach(name => names.Remove(name)));
+    }
 
     public void SyncDirectory(string directory)
     {
