@@ -125,17 +125,17 @@ internal static partial class NodeLog
         "This node was removed from its cluster ({Source}). It stops. You can delete its data directory; its id is never used again")]
     public static partial void RemovedFromCluster(ILogger log, string source);
 
-    [LoggerMessage(2360, LogLevel.Warning, "This read replica was removed from its cluster ({Source}). It deletes its data, and {Next}")]
+    [LoggerMessage(2370, LogLevel.Warning, "This read replica was removed from its cluster ({Source}). It deletes its data, and {Next}")]
     public static partial void ReadReplicaRemoved(ILogger log, string source, string next);
 
-    [LoggerMessage(2361, LogLevel.Warning,
+    [LoggerMessage(2371, LogLevel.Warning,
         "This node joined as a read replica, and stays one without --read-replica. To make it a voter, remove it and start it with an empty directory")]
     public static partial void StaysReadReplica(ILogger log);
 
-    [LoggerMessage(2362, LogLevel.Warning, "This read replica could not leave its cluster ({Result}). The leader removes it after --read-replica-timeout")]
+    [LoggerMessage(2372, LogLevel.Warning, "This read replica could not leave its cluster ({Result}). The leader removes it after --read-replica-timeout")]
     public static partial void CannotLeave(ILogger log, RaftStore.Node.AdminResult result);
 
-    [LoggerMessage(2363, LogLevel.Error,
+    [LoggerMessage(2373, LogLevel.Error,
         "Memory is nearly used up: {UsedBytes} of {LimitBytes} bytes (term {Term}, applied index {AppliedIndex}). The leader sends this read replica no "
         + "entries while that lasts. Restart it with as much --max-memory as the voters have")]
     public static partial void ReadReplicaMemoryLow(ILogger log, long usedBytes, long limitBytes, long term, long appliedIndex);
