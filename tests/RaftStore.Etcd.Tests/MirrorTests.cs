@@ -28,6 +28,20 @@ public sealed class MirrorTests
         Assert.Equal(0, await mirror.ExitCodeAsync());
     }
 
+    [Fact]
+    public async Task Txn_OfAMirrorOnASmallNode_IsLimitedByItsMemory()
+    {
+        using TestCluster cluster = await TestCluster.StartAsync(1, "--max-memory", "256MiB");
+        using EtcdCaller client = new(new Uri(cluster.Nodes[0].ClientAddress));
+        TxnRequest request = new()
+        {
+            Compare = [new Compare { Key = Bytes("__mirror/p/") }],
+            Success = [.. Enumerable.Range(0, 9).Select(i => new RequestOp { RequestPut = new() { Key = Bytes($"p/{i}"), Value = new byte[1 << 20] } })],
+        };
+
+        Assert.Equal(StatusCode.InvalidArgument, (await client.RefusalAsync(EtcdMethods.Txn, request)).Code);
+    }
+
     private static TxnRequest FourPuts(int valueBytes) => new()
     {
         Success = [.. Enumerable.Range(0, 4).Select(i => new RequestOp { RequestPut = new() { Key = Bytes($"p/{i}"), Value = new byte[valueBytes] } })],

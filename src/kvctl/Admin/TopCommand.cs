@@ -117,7 +117,7 @@ internal static class TopCommand
         return
         [
             row.Name ?? row.Address ?? "?",
-            status?.Role ?? row.Member?.Role ?? "",
+            row.Role ?? "",
             writes,
             Text(row.LagBehind(view.CommitIndex)),
             Milliseconds(status?.SyncLatency?.P50Us),

@@ -107,7 +107,7 @@ internal sealed class MirrorCheck : IDisposable
 
     private async Task CompareAsync(CancellationToken cancellationToken)
     {
-        MirrorComparison result = await Cutover.CompareAsync(_source, _destination, cancellationToken);
+        MirrorComparison result = await Cutover.CompareAsync(_source, _destination, isIdle: false, cancellationToken);
         _comparisons++;
         result.Examples.ForEach(example => Fail($"at revision {result.Revision}, {example}"));
     }

@@ -137,7 +137,8 @@ internal sealed class EtcdClient(IReadOnlyList<Uri> endpoints, EtcdCredentials a
     {
         { DebugException: HttpRequestException { HttpRequestError: HttpRequestError.SecureConnectionError } tls }
             => $"TLS with {endpoint.Authority} failed: {tls.GetBaseException().Message}",
-        _ when isTransient && !failure.Status.Detail.StartsWith("etcdserver", StringComparison.Ordinal)
+        _ when failure.Status.DebugException is HttpRequestException
+            || (isTransient && !failure.Status.Detail.StartsWith("etcdserver", StringComparison.Ordinal))
             => $"{Name} does not respond. Is it up, and is this its client address?",
         _ => $"{endpoint.Authority} refused: {failure.Status.Detail}",
     };

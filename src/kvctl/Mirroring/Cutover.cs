@@ -28,9 +28,8 @@ internal static class Cutover
             ExitCode.NotFound);
 
     /// <summary>Waits until the destination has every write that the source has acknowledged so far.</summary>
-    /// <returns>The source's revision when the wait began.</returns>
     /// <exception cref="MirrorException">The mirror has not caught up in time.</exception>
-    public static async Task<long> CatchUpAsync(MirroredPrefix source, Destination destination, TimeSpan timeout, CancellationToken cancellationToken)
+    public static async Task CatchUpAsync(MirroredPrefix source, Destination destination, TimeSpan timeout, CancellationToken cancellationToken)
     {
         ResponseHeader target = await source.ProbeAsync(cancellationToken);
         for (long endMs = Environment.TickCount64 + (long)timeout.TotalMilliseconds; ; await Task.Delay(PollPeriod, cancellationToken))
@@ -40,10 +39,15 @@ internal static class Cutover
             MirrorStatus status = new(destination.Prefix, checkpoint, TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds());
             if (status.IsConsistent && checkpoint.Revision >= target.Revision)
             {
-                return target.Revision;
+                return;
             }
 
-            if (Environment.TickCount64 >= endMs || checkpoint.IsPromoted || checkpoint.ForeignWrite is not null)
+            if (status.State == "diverged")
+            {
+                throw new MirrorException($"{checkpoint.ForeignWrite}. {PrefixMirror.ChooseASide}", ExitCode.CheckFailed);
+            }
+
+            if (Environment.TickCount64 >= endMs || checkpoint.IsPromoted)
             {
                 throw new MirrorException($"the mirror has not reached the source's revision {target.Revision}. It is {status.ToText()}", ExitCode.CheckFailed);
             }
@@ -51,21 +55,24 @@ internal static class Cutover
     }
 
     /// <summary>Compares the destination with the source at the checkpoint's revision. Both are snapshots, so writers and the mirror may keep running.
-    /// </summary>
+    /// After a promotion, it compares with the source's current keys, so that late writes to the source show.</summary>
+    /// <param name="isIdle">True if the source's prefix does not change. The comparison then reads its current keys, and needs no history.</param>
     /// <exception cref="MirrorException">The copy is incomplete, or the source is another cluster.</exception>
     /// <exception cref="EtcdException">With <see cref="StatusCode.OutOfRange"/> if a snapshot was compacted.</exception>
-    public static async Task<MirrorComparison> CompareAsync(MirroredPrefix source, Destination destination, CancellationToken cancellationToken)
+    public static async Task<MirrorComparison> CompareAsync(MirroredPrefix source, Destination destination, bool isIdle, CancellationToken cancellationToken)
     {
         (Checkpoint checkpoint, ResponseHeader here) = await RequireAsync(destination, cancellationToken);
-        MirrorStatus.CheckSource(checkpoint, await source.ProbeAsync(cancellationToken));
+        ResponseHeader there = await source.ProbeAsync(cancellationToken);
+        MirrorStatus.CheckSource(checkpoint, there);
         if (checkpoint.State is MirrorState.Reset or MirrorState.Copying)
         {
             throw new MirrorException("the copy is not complete yet; kvctl mirror status shows its progress", ExitCode.CheckFailed);
         }
 
+        long revision = isIdle || checkpoint.IsPromoted ? there.Revision : checkpoint.Revision;
         (long keys, long different, List<string> examples) = (0, 0, []);
         await foreach (ComparedKey pair in StoreKeyComparison.PairAsync(
-            source.ListAsync(source.Range.ToRequest() with { Revision = checkpoint.Revision }, cancellationToken),
+            source.ListAsync(source.Range.ToRequest() with { Revision = isIdle ? 0 : revision }, cancellationToken),
             destination.ListAsync(destination.Range.ToRequest() with { Revision = here.Revision }, cancellationToken), cancellationToken))
         {
             keys++;
@@ -77,14 +84,20 @@ internal static class Cutover
             }
         }
 
-        return new MirrorComparison(checkpoint.Revision, keys, different, examples);
+        return new MirrorComparison(revision, keys, different, examples);
     }
 
-    /// <summary>Checks that nobody has changed the prefix since a revision, including the next two seconds.</summary>
-    /// <exception cref="MirrorException">Somebody has, or the source cannot tell in time.</exception>
-    public static async Task RequireIdleAsync(MirroredPrefix source, long after, TimeSpan timeout, CancellationToken cancellationToken)
+    /// <summary>Waits for the mirror, and compares all keys. A watch checks that the source's prefix stays unchanged meanwhile, and for two more seconds.
+    /// </summary>
+    /// <remarks>It reads no old revision of the source, because a cluster whose quota is full keeps no history.</remarks>
+    /// <exception cref="MirrorException">The prefix has changed, or the source or the mirror is too slow.</exception>
+    public static async Task<MirrorComparison> CompareIdleAsync(
+        MirroredPrefix source, Destination destination, TimeSpan timeout, CancellationToken cancellationToken)
     {
+        long after = (await source.ProbeAsync(cancellationToken)).Revision;
         await using IRevisionFeed changes = source.Watch(after, maxBytes: 0);
+        await CatchUpAsync(source, destination, timeout, cancellationToken);
+        MirrorComparison result = await CompareAsync(source, destination, isIdle: true, cancellationToken);
         await Task.Delay(QuietTime, cancellationToken);
         long current = (await source.ProbeAsync(cancellationToken)).Revision;
         changes.Expect(current);
@@ -103,6 +116,8 @@ internal static class Cutover
                 _ => throw new MirrorException("the source cannot tell whether its writers have stopped. Run the same command again", ExitCode.Unavailable),
             };
         }
+
+        return result;
     }
 
     /// <summary>Stops every mirror from writing, including one that is paused or cut off. The checkpoint gets shorter, so a full quota does not matter.

@@ -1,6 +1,5 @@
 using RaftStore.Etcd;
 using RaftStore.Kvctl.Migration;
-using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Mirroring;
 
@@ -11,21 +10,13 @@ internal sealed record KeyDiff(List<RequestOp> Changes, byte[]? Rest)
     /// <summary>Computes the operations. Adjacent keys are deleted as one range, so a range delete of any size becomes one operation again.</summary>
     /// <param name="pairs">All keys of a range, with the source on the left. Its leases must be placeholders already.</param>
     /// <param name="maxBytes">The limit for the operations. The first operation may exceed it.</param>
-    /// <param name="mirroredRevision">The source's revision that the destination is known to reflect; 0 for none.</param>
-    /// <exception cref="MirrorException">A key differs that the source has not changed since that revision.</exception>
-    public static async Task<KeyDiff> OfAsync(IAsyncEnumerable<ComparedKey> pairs, long maxBytes, long mirroredRevision)
+    public static async Task<KeyDiff> OfAsync(IAsyncEnumerable<ComparedKey> pairs, long maxBytes)
     {
         List<RequestOp> changes = [];
         long bytes = 0;
         DeleteRangeRequest? run = null;
         await foreach (ComparedKey pair in pairs)
         {
-            if (pair.Left?.ModRevision <= mirroredRevision && !pair.HaveSameValue)
-            {
-                throw new MirrorException($"'{Escaper.Line(pair.Key.Span)}' differs, although the source has not changed it since it was mirrored. Either the "
-                    + $"source was restored, or somebody changed the destination. {PrefixMirror.ChooseASide}");
-            }
-
             if (pair.Left is null && run is not null && PrecedesCheckpoints(run.Key) == PrecedesCheckpoints(pair.Key))
             {
                 bytes += run.RangeEnd.IsEmpty ? 3 * WatchedRevision.SizeOf(new KeyValue { Key = pair.Key }) : 0;

@@ -146,7 +146,8 @@ internal sealed class MirrorCommand
             + "if keys differ."),
         async (session, source, destination, cancellationToken) =>
         {
-            MirrorComparison result = await CompareAsync(session, Require(source), destination, cancellationToken);
+            MirrorComparison result = await Cutover.CompareAsync(Require(source), destination, isIdle: false, cancellationToken);
+            result.Examples.ForEach(session.Note);
             session.Print(session.IsJson
                 ? Json.Write(json =>
                 {
@@ -157,14 +158,6 @@ internal sealed class MirrorCommand
                 : Invariant($"{TextFormat.Count(result.Keys, "key")} compared at the source's revision {result.Revision}; {result.Different} differ\n"));
             return result.Different == 0 ? ExitCode.Ok : ExitCode.CheckFailed;
         });
-
-    private static async Task<MirrorComparison> CompareAsync(
-        Session session, MirroredPrefix source, Destination destination, CancellationToken cancellationToken)
-    {
-        MirrorComparison result = await Cutover.CompareAsync(source, destination, cancellationToken);
-        result.Examples.ForEach(session.Note);
-        return result;
-    }
 
     private Command CreatePromote()
     {
@@ -189,21 +182,21 @@ internal sealed class MirrorCommand
             if (source is not null && !checkpoint.IsPromoted)
             {
                 TimeSpan timeout = Durations.Parse(wait.Name, session.Parsed.GetValue(wait)!);
-                long revision = await Cutover.CatchUpAsync(source, destination, timeout, cancellationToken);
-                if (await CompareAsync(session, source, destination, cancellationToken) is { Different: > 0 and var different })
+                if (await Cutover.CompareIdleAsync(source, destination, timeout, cancellationToken) is { Different: > 0 and var different } result)
                 {
+                    result.Examples.ForEach(session.Note);
                     throw new MirrorException($"nothing was promoted: the clusters differ in {TextFormat.Count(different, "key")}", ExitCode.CheckFailed);
                 }
-
-                await Cutover.RequireIdleAsync(source, revision, timeout, cancellationToken);
             }
 
             if (checkpoint.State != MirrorState.Promoted)
             {
+                bool isIncomplete = checkpoint.State is MirrorState.Reset or MirrorState.Copying;
                 checkpoint = await Cutover.FenceAsync(destination, session.Parsed.GetValue(force), cancellationToken);
                 if (source is null)
                 {
-                    session.Note(Invariant($"the source's writes after {DateTimeOffset.FromUnixTimeMilliseconds(checkpoint.SyncedAtMs):u} may be missing"));
+                    session.Note(isIncomplete ? "the copy was incomplete, so any key may be missing or outdated"
+                        : Invariant($"the source's writes after {DateTimeOffset.FromUnixTimeMilliseconds(checkpoint.SyncedAtMs):u} may be missing"));
                 }
 
                 checkpoint = await FinishPromotionAsync(session, destination, checkpoint, session.Parsed.GetValue(keep), cancellationToken);
@@ -250,6 +243,13 @@ internal sealed class MirrorCommand
         {
             Checkpoint reset = await destination.UpdateAsync(
                 (current, _) => Checkpoint.None with { ModRevision = current.ModRevision, Ttls = current.Ttls }, cancellationToken);
+            RangeRequest keys = destination.Range.ToRequest(keysOnly: true);
+            if (await destination.ListAsync(keys, cancellationToken).FirstOrDefaultAsync(cancellationToken) is { } item)
+            {
+                session.Note($"the next mirror replaces or deletes all keys with this prefix in {destination.Store.Name}, such as "
+                    + $"'{Escaper.Line(item.Key.Span)}'. To undo the reset, run kvctl mirror promote --force --keep-revision");
+            }
+
             Print(session, new MirrorStatus(destination.Prefix, reset, NowMs));
             return ExitCode.Ok;
         });
@@ -281,7 +281,8 @@ internal sealed class MirrorCommand
                     EtcdException { IsDenied: true } => (ExitCode.Denied, ". A mirror reads the prefix in the source (--from-user, --from-token-file or "
                         + $"--from-cert). In the destination, it reads and writes the prefix and the key '{destination.CheckpointKey}'"),
                     EtcdException { IsWrongCluster: true } => (ExitCode.ConditionFailed, ""),
-                    EtcdException { Code: StatusCode.OutOfRange } => (ExitCode.Unavailable, ". Let the mirror catch up, and run the same command again"),
+                    EtcdException { Code: StatusCode.OutOfRange } => (ExitCode.Unavailable,
+                        ". Let the mirror catch up, and run the same command again. A cluster whose quota is full keeps no history, so free some space first"),
                     _ => (ExitCode.Unavailable, ""),
                 };
                 session.Note($"{command.FullName()["kvctl ".Length..]}: {e.Message}{advice}");

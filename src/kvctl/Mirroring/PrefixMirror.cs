@@ -29,7 +29,8 @@ internal sealed record MirrorOptions(string Owner, bool AllowsSplit)
 internal sealed class PrefixMirror(MirroredPrefix source, Destination destination, MirrorOptions options) : IAsyncDisposable
 {
     /// <summary>What to do if the clusters have diverged.</summary>
-    public const string ChooseASide = "To keep the destination's keys, run kvctl mirror promote. To replace them with the source's, run kvctl mirror reset";
+    public const string ChooseASide =
+        "To keep the destination's keys, run kvctl mirror promote without a source. To replace them with the source's, run kvctl mirror reset";
 
     private const string RaiseTheLimits = "Give the destination the source's limits, such as valueBytesMax, with kvctl settings";
 
@@ -243,7 +244,8 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
         await ProbeAsync(changes, cancellationToken);
         if (!await AuditAsync(_audit!, cancellationToken))
         {
-            await ResyncAsync(long.MaxValue, "the destination's history was compacted", hasLostAudit: true, cancellationToken);
+            // Compare at the mirrored revision. The later changes can still be replayed, and may not fit into one transaction.
+            await ResyncAsync(_revision, "the destination's history was compacted", hasLostAudit: true, cancellationToken);
             return true;
         }
 
@@ -344,7 +346,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
         List<KeyValue> items = page.Kvs ?? [];
         byte[]? end = page.More ? EtcdKeyRange.Successor(items[^1].Key) : null;
         range = end is null ? range : range with { End = end };
-        KeyDiff diff = await DiffAsync(new[] { items }.ToAsyncEnumerable(), range, options.BatchBytes, cancellationToken);
+        KeyDiff diff = await DiffAsync(new[] { items }.ToAsyncEnumerable(), _revision, range, options.BatchBytes, cancellationToken);
         Checkpoint next = (diff.Rest ?? end) is { } rest
             ? _checkpoint with { Cursor = rest, KeysLeft = page.Count - items.Count(item => item.Key.Span.SequenceCompareTo(rest) < 0) }
             : _checkpoint with { Cursor = null, KeysLeft = null, State = MirrorState.Following };
@@ -375,7 +377,8 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
 
         if (refusal is not null || !isComplete)
         {
-            options.Note($"{refusal ?? reason}; the destination is incomplete until all keys are compared and copied");
+            options.Note($"{(refusal is null ? reason : $"the difference cannot be applied atomically: {refusal}")}. "
+                + "The destination is incomplete until all keys are compared and copied");
             await CommitAsync(StartCopy(_checkpoint) with { Revision = current }, [], cancellationToken);
         }
 
@@ -387,7 +390,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
             try
             {
                 IAsyncEnumerable<List<KeyValue>> pages = _pager.PagesAsync(source.Range.ToRequest() with { Revision = target }, cancellationToken);
-                diff = await DiffAsync(pages, source.Range, options.MaxTransactionBytes, cancellationToken);
+                diff = await DiffAsync(pages, target, source.Range, options.MaxTransactionBytes, cancellationToken);
             }
             catch (EtcdException e) when (e.Code == StatusCode.OutOfRange && target < current)
             {
@@ -401,11 +404,24 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
 
     private Checkpoint StartCopy(Checkpoint checkpoint) => checkpoint with { State = MirrorState.Copying, Cursor = source.Range.Key.ToArray() };
 
-    private Task<KeyDiff> DiffAsync(IAsyncEnumerable<List<KeyValue>> pages, EtcdKeyRange range, long maxBytes, CancellationToken cancellationToken)
+    /// <summary>Compares a range of the destination with the source's pages, which were read at one revision.</summary>
+    /// <exception cref="MirrorException">A key of a complete copy differs, although the source has not changed it.</exception>
+    private Task<KeyDiff> DiffAsync(
+        IAsyncEnumerable<List<KeyValue>> pages, long revision, EtcdKeyRange range, long maxBytes, CancellationToken cancellationToken)
     {
-        IAsyncEnumerable<KeyValue> copies = destination.ListAsync(range.ToRequest(), cancellationToken);
-        return KeyDiff.OfAsync(StoreKeyComparison.PairAsync(ToCopiesAsync(pages, cancellationToken), copies, cancellationToken), maxBytes,
-            mirroredRevision: _checkpoint.State == MirrorState.Following ? _revision : 0);
+        return KeyDiff.OfAsync(CheckedPairsAsync(), maxBytes);
+
+        async IAsyncEnumerable<ComparedKey> CheckedPairsAsync()
+        {
+            IAsyncEnumerable<KeyValue> copies = destination.ListAsync(range.ToRequest(), cancellationToken);
+            await foreach (ComparedKey pair in StoreKeyComparison.PairAsync(ToCopiesAsync(pages, cancellationToken), copies, cancellationToken))
+            {
+                // A key that the source lacks may have been deleted at any revision up to the listed one.
+                bool isUnchanged = _checkpoint.State == MirrorState.Following && (pair.Left?.ModRevision ?? revision) <= _revision;
+                yield return isUnchanged && !pair.HaveSameValue
+                    ? throw await StopAtAsync(pair.Key, "or the source has lost writes", cancellationToken) : pair;
+            }
+        }
     }
 
     /// <summary>The source's keys as the destination should have them.</summary>
@@ -535,9 +551,12 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
     }
 
     /// <summary>Records a foreign write, so that the status shows it and no restart forgets it.</summary>
-    private async Task<MirrorException> StopAtAsync(KeyValue foreign, CancellationToken cancellationToken)
+    private Task<MirrorException> StopAtAsync(KeyValue foreign, CancellationToken cancellationToken) =>
+        StopAtAsync(foreign.Key, $"at its revision {foreign.ModRevision}", cancellationToken);
+
+    private async Task<MirrorException> StopAtAsync(ReadOnlyMemory<byte> key, string detail, CancellationToken cancellationToken)
     {
-        string write = $"somebody else changed '{Escaper.Line(foreign.Key.Span)}' in the destination, at its revision {foreign.ModRevision}";
+        string write = $"somebody else changed '{Escaper.Line(key.Span)}' in the destination, {detail}";
         _checkpoint = await destination.CommitAsync(_checkpoint with { ForeignWrite = write }, [], cancellationToken);
         return new MirrorException($"{write}. {ChooseASide}");
     }

@@ -41,6 +41,7 @@ public sealed class MemberCommandTests
             @"(?s)role +zone +priority .*leader +eu +7 .*read replica +us +0 .*\nNot eu\.\n", (await Shell.RunAsync(server, command.Split(' '))).Text);
         Assert.Matches("\"survivesLoss\":false.*\"leaderPriority\":7.*\"readReplica\":true",
             (await Shell.RunAsync(server, [.. command.Split(' '), "-o", "json"])).Text);
+        Assert.Matches("n2 +read replica ", (await Shell.RunAsync(server, "top", "--count", "1", "--interval", "1ms")).Text);
     }
 
     [Fact]

@@ -48,10 +48,70 @@ public sealed class PrefixMirrorTests
         }
 
         Assert.Contains(isDelete ? "'p/kept'" : "'p/foreign'", await StopOfAsync(mirror), StringComparison.Ordinal);
+        Assert.Equal("diverged", new MirrorStatus([], (await world.Destination.ReadAsync(revision: 0, default)).Checkpoint, NowMs: 0).State);
         Assert.Contains("kvctl mirror reset", await StopOfAsync(world.Start()), StringComparison.Ordinal);
 
         await world.Destination.UpdateAsync((current, _) => Checkpoint.None with { ModRevision = current.ModRevision }, default);
         await world.ConvergeAsync();
+    }
+
+    [Fact]
+    public async Task Mirror_FarBehindAndDestinationCompacted_ReplaysTheChangesWithoutASplit()
+    {
+        World world = new(seed: 1, []);
+        await world.ConvergeAsync();
+        for (int i = 0; i < 100; i++)
+        {
+            world.From.Write(Put($"p/new/{i}", "1"));
+        }
+
+        world.To.CompactedRevision = world.To.Revision + 1;
+        world.To.Write(new RequestOp { RequestPut = new PutRequest { Key = Bytes("__mirror/p/"), IgnoreValue = true } });
+
+        await world.ConvergeAsync(allowsSplit: false);
+    }
+
+    [Fact]
+    public async Task Mirror_ForeignPutHiddenByACompaction_StopsAndKeepsTheKey()
+    {
+        World world = new(seed: 1, []);
+        await world.ConvergeAsync();
+        world.To.OnRevision = () => { };
+
+        // The mirror wrote once more, and died before it saw the foreign put.
+        world.To.Write(Put("p/foreign", "1"));
+        await world.Destination.UpdateAsync((current, _) => current, default);
+        world.To.CompactedRevision = world.To.Revision;
+
+        Assert.Contains("'p/foreign'", await StopOfAsync(world.Start()), StringComparison.Ordinal);
+        Assert.Contains("p/foreign", world.To.At(world.To.Revision).Keys);
+    }
+
+    [Fact]
+    public async Task Compare_IdlePrefixOfASourceWithoutHistory_Succeeds()
+    {
+        World world = new(seed: 1, []);
+        await world.ConvergeAsync();
+        world.From.OnCall = () =>
+        {
+            world.From.Write(Put("q/busy", "1"));
+            world.From.CompactedRevision = world.From.Revision;
+        };
+
+        MirrorComparison result = await Cutover.CompareAsync(new Source(world.From, Bytes("p/")), world.Destination, isIdle: true, default);
+
+        Assert.Equal((true, 0), (result.Keys > 0, result.Different));
+    }
+
+    [Fact]
+    public async Task Compare_AfterThePromotion_ShowsLateWritesToTheSource()
+    {
+        World world = new(seed: 1, []);
+        await world.PromoteAsync();
+
+        MirrorComparison result = await Cutover.CompareAsync(new Source(world.From, Bytes("p/")), world.Destination, isIdle: false, default);
+
+        Assert.Equal(["'p/late': only the source has it"], result.Examples);
     }
 
     [Fact]
@@ -202,9 +262,9 @@ public sealed class PrefixMirrorTests
         }
 
         /// <summary>Runs a new mirror without faults until it has caught up.</summary>
-        public async Task<PrefixMirror> ConvergeAsync()
+        public async Task<PrefixMirror> ConvergeAsync(bool allowsSplit = true)
         {
-            _allowsSplit = true;
+            _allowsSplit = allowsSplit;
             PrefixMirror mirror = Start();
             for (int step = 0; step < 2 || mirror.Status is not { State: MirrorState.Following } status || status.Revision < From.Revision; step++)
             {
@@ -214,7 +274,7 @@ public sealed class PrefixMirrorTests
             }
 
             Assert.Equal(Contents(From, From.Revision), Contents(To, To.Revision));
-            Assert.Equal(0, (await Cutover.CompareAsync(new Source(From, Bytes(_prefix)), Destination, default)).Different);
+            Assert.Equal(0, (await Cutover.CompareAsync(new Source(From, Bytes(_prefix)), Destination, isIdle: false, default)).Different);
             return mirror;
         }
 

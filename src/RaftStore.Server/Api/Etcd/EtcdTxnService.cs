@@ -10,15 +10,20 @@ internal sealed class EtcdTxnService(NodeService node, KvService store)
     /// <summary>How many bytes a comparison or an operation may grow when the request is encoded as a command.</summary>
     private const int PartOverheadBytes = 64;
 
+    /// <summary>A mirror's transaction may exceed the usual limit by the memory budget divided by this. A transaction needs about ten times its length.
+    /// </summary>
+    private const int MirrorShare = 64;
+
     /// <summary>Executes a transaction.</summary>
     public async Task<TxnResponse> TxnAsync(EtcdCall call, TxnRequest request)
     {
         int parts = EtcdTxnValidator.Check(request);
         KvTransaction transaction = ToTransaction(request);
 
-        // A mirror adds its checkpoint to a transaction that may already have the maximum length. So only the length of a log entry limits the result.
+        // A mirror adds its checkpoint to a transaction that may already have the maximum length, and crosses a gap in one transaction.
         bool isMirrored = request.Compare is [var guard] && MirrorKeys.Contains(guard.Key.Span);
-        int uncountedBytes = isMirrored ? HardLimits.MaxValueBytes : parts * PartOverheadBytes;
+        int mirrorBytes = isMirrored ? (int)Math.Min(node.Budget.TotalBytes / MirrorShare, HardLimits.MaxValueBytes) : 0;
+        int uncountedBytes = (parts * PartOverheadBytes) + mirrorBytes;
         ChangeOutcome outcome = await store.TransactAsync(call.Service, transaction, IsSerializable(request), uncountedBytes);
         return await EtcdKvService.RespondAsync(call, outcome, !transaction.OnlyReads,
             async () => await ToResponseAsync(call, request, outcome.Result, outcome.Reader) with { Header = node.HeaderAt(outcome.Result.Revision) });

@@ -79,6 +79,6 @@ internal sealed class QuotaEndpoints(KvService store, BodyReader bodies, CommonH
         ChangeOutcome outcome = await store.WriteAsync(request.Call, command);
         return outcome.Problem ?? (outcome.Result.Quota is { } quota
             ? common.WriteJson(context.Response, Describe(quota), outcome.Result.Revision)
-            : new Problem(ProblemType.QuotaNotFound, "Exactly this prefix has no quota. GET /v1/quotas lists the quotas."));
+            : new Problem(ProblemType.QuotaNotFound, "No quota has exactly this prefix. GET /v1/quotas lists the quotas."));
     }
 }
