@@ -75,8 +75,11 @@ internal sealed class FairQueue
         return node.Value;
     }
 
-    /// <summary>The active lane that would take longest to drain.</summary>
-    public Lane MostExpensiveLane() => ActiveLanes.MaxBy(lane => lane.Cost * _clients[lane.Owner!].Lanes)!;
+    /// <summary>Of the lanes whose last request may be rejected, the one that would take longest to drain; null if there is none.</summary>
+    /// <param name="needsBytes">True to consider only requests that hold memory.</param>
+    public Lane? MostExpensiveLane(bool needsBytes) => ActiveLanes
+        .Where(lane => lane.Requests.Last!.Value is { MaxWaitMs: not null } last && (last.Bytes > 0 || !needsBytes))
+        .MaxBy(lane => lane.Cost * _clients[lane.Owner!].Lanes);
 
     /// <summary>Forgets what each lane was charged, and frees the memory. The queue must be empty.</summary>
     public void Reset()

@@ -107,8 +107,8 @@ public sealed class PriorityLevel : IDisposable
             while (_queue.Count > MaxWaiting || _queue.Bytes > MaxWaitingBytes)
             {
                 // Make room at the expense of the greediest flow, not of whoever comes next.
-                FairQueue.Lane lane = _queue.MostExpensiveLane();
-                if (lane.Requests.Last!.Value.MaxWaitMs is null)
+                FairQueue.Lane? lane = _queue.MostExpensiveLane(needsBytes: _queue.Count <= MaxWaiting);
+                if (lane is null)
                 {
                     // The rest of a response that has begun cannot be rejected. The limits on streams and connections bound such requests.
                     break;

@@ -69,7 +69,9 @@ internal static class ResponseMemoryLimiter
         context.Features.Get<ApiRequest>() is { Fairness: { } fairness } request ? fairness.NextTurn(request.Caller) : default;
 
     /// <summary>Waits for a turn if a JSON body is so long that parsing it takes as long as a slice of a scan.</summary>
-    public static ScanTurn TurnToParse(this HttpContext context, int bodyBytes) => bodyBytes > ChunkBytes ? context.NextTurn() : default;
+    /// <returns>Null, or the error to respond with. The body counts towards the queue's memory while it waits.</returns>
+    public static ValueTask<Problem?> TurnToParseAsync(this ApiRequest request, int bodyBytes) =>
+        bodyBytes > ChunkBytes && request.Fairness is { } fairness ? fairness.FirstTurnAsync(request.Call, bodyBytes) : default;
 
     private static async ValueTask<bool> FlushAndYieldAsync(HttpResponse response)
     {

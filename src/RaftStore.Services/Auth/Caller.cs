@@ -12,6 +12,9 @@ internal readonly record struct Caller(long Account, string? Name, IPAddress? Fr
     /// <summary>The connection's remote port. It tells the connections of one address apart.</summary>
     public int Port { get; init; }
 
+    /// <summary>A hash of the connection. It is seeded per process, so a client cannot choose a port that shares the queues of another connection.</summary>
+    public int Connection => HashCode.Combine(From, Port);
+
     /// <summary>The revision of the password or token that the caller presented; see <see cref="AuthAccount"/>.</summary>
     public long SecretRevision { get; init; }
 

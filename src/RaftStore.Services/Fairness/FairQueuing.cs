@@ -32,7 +32,10 @@ internal sealed partial class FairQueuing : IDisposable
     public FairQueuing(NodeHost host, ServerSettings settings, ILoggerFactory loggers)
     {
         (_host, _settings, _isEnabled, _log) = (host, settings, !settings.DisablesFairQueuing, loggers.CreateLogger("RaftStore.Http"));
-        _scans = new PriorityLevel("scans", AdaptiveLimit.Fixed(_isEnabled ? Environment.ProcessorCount : int.MaxValue), TimeProvider.System);
+        _scans = new PriorityLevel("scans", AdaptiveLimit.Fixed(_isEnabled ? Environment.ProcessorCount : int.MaxValue), TimeProvider.System)
+        {
+            MaxWaitingBytes = host.Budget.FairQueueBytes,
+        };
         (_operators, _writes, _reads) = (Adaptive("operators"), Adaptive("writes"), Adaptive("reads"));
         Levels = [_operators, _writes, _reads, _scans];
 
@@ -70,11 +73,12 @@ internal sealed partial class FairQueuing : IDisposable
     /// holds no seat.</summary>
     public ScanTurn NextTurn(in Caller caller) => new(IsPoolIdle() ? null : Scan(caller, maxWaitMs: null));
 
-    /// <summary>Like <see cref="NextTurn"/>, for a read whose response has not begun.</summary>
+    /// <summary>Like <see cref="NextTurn"/>, for a request whose response has not begun.</summary>
+    /// <param name="bytes">The memory that the request holds while it waits.</param>
     /// <returns>Null, or the error to respond with.</returns>
-    public async ValueTask<Problem?> FirstTurnAsync(ServiceCall call)
+    public async ValueTask<Problem?> FirstTurnAsync(ServiceCall call, int bytes = 0)
     {
-        QueuedRequest? queued = IsPoolIdle() ? null : Scan(call.Caller, _isEnabled ? MaxWaitMs(call) : null);
+        QueuedRequest? queued = IsPoolIdle() ? null : Scan(call.Caller, _isEnabled ? MaxWaitMs(call) : null, bytes);
         return queued is null || await queued ? null : Explain(queued);
     }
 
@@ -106,9 +110,7 @@ internal sealed partial class FairQueuing : IDisposable
         }
     }
 
-    /// <summary>The hash is seeded per process, so a client cannot choose a port that shares the queues of another connection.</summary>
-    private static Flow FlowOf(in Caller caller) =>
-        new(caller.IsAuthenticated ? $"account {caller.Name}" : $"address {caller.From}", HashCode.Combine(caller.From, caller.Port));
+    private static Flow FlowOf(in Caller caller) => new(caller.IsAuthenticated ? $"account {caller.Name}" : $"address {caller.From}", caller.Connection);
 
     [LoggerMessage(1110, LogLevel.Warning,
         "This node is overloaded, and rejects requests of {Client} in the queue for {Level}, {Rejected} so far. kvctl top shows who is waiting")]
@@ -120,8 +122,8 @@ internal sealed partial class FairQueuing : IDisposable
     /// <summary>True if the caller can simply keep its thread, because no other work wants one.</summary>
     private bool IsPoolIdle() => Thread.CurrentThread.IsThreadPoolThread && (!_isEnabled || (_scans.HasFreeSeat && ThreadPool.PendingWorkItemCount == 0));
 
-    private QueuedRequest Scan(in Caller caller, long? maxWaitMs) =>
-        new(_scans, FlowOf(caller), cost: 1) { MaxWaitMs = maxWaitMs, TimePerCost = ScanTimePerCost };
+    private QueuedRequest Scan(in Caller caller, long? maxWaitMs, int bytes = 0) =>
+        new(_scans, FlowOf(caller), cost: 1) { Bytes = bytes, MaxWaitMs = maxWaitMs, TimePerCost = ScanTimePerCost };
 }
 
 /// <summary>The result of <see cref="FairQueuing.Admit"/>. The default value is that of an exempt call.</summary>

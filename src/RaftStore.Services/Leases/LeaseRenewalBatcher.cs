@@ -4,7 +4,8 @@ using RaftStore.Services.Keys;
 
 namespace RaftStore.Services.Leases;
 
-/// <summary>Batches lease renewals. Renewals that arrive while one batch is in flight share the next log entry.</summary>
+/// <summary>Batches lease renewals. Renewals that arrive while one batch is in flight share the next log entry. If they do not all fit, the
+/// connections take turns, so that a flood of renewals cannot delay another connection's renewal until its lease expires.</summary>
 /// <param name="renewAsync">Renews these leases, at most <see cref="RenewLeasesCommand.MaxCount"/>, and returns one result part per lease.</param>
 internal sealed class LeaseRenewalBatcher(Func<long[], Task<ChangeOutcome>> renewAsync)
 {
@@ -12,17 +13,27 @@ internal sealed class LeaseRenewalBatcher(Func<long[], Task<ChangeOutcome>> rene
     private static readonly TimeSpan LongestWait = TimeSpan.FromMilliseconds(50);
 
     private readonly Lock _gate = new();
-    private readonly Queue<(long Id, TaskCompletionSource<ChangeOutcome> Caller)> _waiting = new();
+    private readonly Dictionary<int, Queue<(long Id, TaskCompletionSource<ChangeOutcome> Caller)>> _waiting = [];
+
+    /// <summary>The connections that have waiting renewals, in round-robin order.</summary>
+    private readonly Queue<int> _turns = new();
     private bool _isSending;
 
     /// <summary>Renews a lease.</summary>
+    /// <param name="connection">A hash of the caller's connection.</param>
     /// <returns>The renewed lease in <see cref="KvResult.Lease"/>, or the error.</returns>
-    public Task<ChangeOutcome> RenewAsync(long id)
+    public Task<ChangeOutcome> RenewAsync(long id, int connection)
     {
         TaskCompletionSource<ChangeOutcome> caller = new(TaskCreationOptions.RunContinuationsAsynchronously);
         lock (_gate)
         {
-            _waiting.Enqueue((id, caller));
+            if (!_waiting.TryGetValue(connection, out var renewals))
+            {
+                _waiting[connection] = renewals = new();
+                _turns.Enqueue(connection);
+            }
+
+            renewals.Enqueue((id, caller));
             if (_isSending)
             {
                 return caller.Task;
@@ -48,9 +59,17 @@ internal sealed class LeaseRenewalBatcher(Func<long[], Task<ChangeOutcome>> rene
         lock (_gate)
         {
             List<(long Id, TaskCompletionSource<ChangeOutcome> Caller)> batch = [];
-            while (batch.Count < RenewLeasesCommand.MaxCount && _waiting.TryDequeue(out (long Id, TaskCompletionSource<ChangeOutcome> Caller) next))
+            while (batch.Count < RenewLeasesCommand.MaxCount && _turns.TryDequeue(out int connection))
             {
-                batch.Add(next);
+                batch.Add(_waiting[connection].Dequeue());
+                if (_waiting[connection].Count > 0)
+                {
+                    _turns.Enqueue(connection);
+                }
+                else
+                {
+                    _waiting.Remove(connection);
+                }
             }
 
             _isSending = batch.Count > 0;

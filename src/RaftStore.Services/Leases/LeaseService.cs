@@ -32,7 +32,7 @@ internal sealed class LeaseService(NodeHost host, KvService store, Authorizer pe
         if (call.Guard is null)
         {
             // Permissions are checked above and not by the state machine, so that one entry can renew the leases of many callers.
-            return await _renewals.RenewAsync(id);
+            return await _renewals.RenewAsync(id, call.Caller.Connection);
         }
 
         ChangeOutcome alone = await store.WriteAsync(call with { IsRenewal = true }, new RenewLeasesCommand([id]));

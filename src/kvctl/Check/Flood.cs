@@ -26,8 +26,8 @@ internal sealed class Flood(CheckRunOptions options, Stopwatch clock)
 
     private long _sent;
 
-    /// <summary>The transactions in flight. With 1 MiB each, the default overflows the largest fair queue, which holds 96 MiB.</summary>
-    public int WritersPerNode { get; init; } = 160;
+    /// <summary>The transactions in flight. With 1 MiB each, the default overflows the queues for parsing and for writes, of 96 MiB each.</summary>
+    public int WritersPerNode { get; init; } = 256;
 
     /// <summary>The lists in flight.</summary>
     public int ReadersPerNode { get; init; } = 16;

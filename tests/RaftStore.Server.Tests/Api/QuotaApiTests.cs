@@ -22,7 +22,9 @@ public sealed class QuotaApiTests
         Assert.Equal(TimeSpan.FromSeconds(30), refused.Headers.RetryAfter?.Delta);
         foreach ((string request, string body) in new[] { ("POST /v3/kv/put", """{"key":"YS8y"}"""), ("POST /v3/lock/lock", """{"name":"YQ=="}""") })
         {
-            JsonNode error = JsonNode.Parse(await (await SendAsync(server, request, body)).Content.ReadAsStringAsync())!;
+            using HttpResponseMessage response = await SendAsync(server, request, body);
+            JsonNode error = JsonNode.Parse(await response.Content.ReadAsStringAsync())!;
+            Assert.Equal(TimeSpan.FromSeconds(30), response.Headers.RetryAfter?.Delta);
             Assert.Equal((int)Grpc.Core.StatusCode.ResourceExhausted, (int)error["code"]!);
             Assert.Contains("10 of 12 bytes", (string)error["message"]!, StringComparison.Ordinal);
         }

@@ -77,6 +77,28 @@ public sealed class FairQueuingTests
         await TestServer.UntilAsync(() => Task.FromResult(Levels(server).All(level => level.Load.UsedSeats == 0)), "every seat is released");
     }
 
+    [Theory]
+    [InlineData("/v1/txn")]
+    [InlineData("/v3/kv/txn")]
+    public async Task LongBodies_WaitToBeParsed_AreRefusedBeyondTheQueuesMemoryWhileListsStay(string path)
+    {
+        await using TestServer server = await TestServer.StartReadyAsync(("request-timeout", "10m"));
+        PriorityLevel scans = Levels(server).Single(level => level.Name == "scans");
+        Seats seats = TakeAll(server, "scans");
+        QueuedRequest filler = new(scans, new Flow("other", 1), cost: 1) { Bytes = (int)Math.Min(scans.MaxWaitingBytes, 1 << 30) };
+        filler.OnCompleted(() => filler.Seats.Release(isSample: false));
+        Task<HttpResponseMessage> list = server.Client.GetAsync("/v1/kv");
+        await TestServer.UntilAsync(() => Task.FromResult(scans.Load.Waiting == 2), "the list is queued");
+
+        Task<HttpResponseMessage> write = server.Client.PostAsync(path, Json("{}" + new string(' ', 100_000)));
+        await TestServer.UntilAsync(() => Task.FromResult(scans.Load.Queued == 3), "the body has reached the queue");
+        seats.Release(isSample: false);
+
+        Assert.Equal(HttpStatusCode.TooManyRequests, (await write).StatusCode);
+        Assert.NotNull((await write).Headers.RetryAfter?.Delta);
+        Assert.Equal(HttpStatusCode.OK, (await list).StatusCode);
+    }
+
     [Fact]
     public async Task Write_FairQueuingIsDisabled_NeedsNoSeat()
     {

@@ -30,7 +30,7 @@ internal static class EtcdErrors
         Of(StatusCode.ResourceExhausted, "too many requests").Status,
         new Metadata
         {
-            { PushbackKey, (reason.RetryAfterSeconds * 1000).ToString(CultureInfo.InvariantCulture) },
+            Pushback(reason),
             { ReasonKey, string.Concat(reason.Detail.Select(letter => letter is >= ' ' and <= '~' ? letter : '?')) },
         });
 
@@ -86,6 +86,11 @@ internal static class EtcdErrors
             return TooManyRequests(problem);
         }
 
+        if (type == ProblemType.PrefixQuotaReached)
+        {
+            return new(Of(StatusCode.ResourceExhausted, problem.Detail).Status, new Metadata { Pushback(problem) });
+        }
+
         (StatusCode code, string message) = type switch
         {
             _ when problem == OutcomeMapper.NotSupportedByAll => (StatusCode.Unavailable, problem.Detail),
@@ -93,7 +98,7 @@ internal static class EtcdErrors
                 => (StatusCode.Unavailable, "request timed out"),
 
             // etcd's clients do not retry this code. The message is not etcd's "database space exceeded", which would mean that the whole cluster is full.
-            _ when type == ProblemType.LeaseLimit || type == ProblemType.PrefixQuotaReached => (StatusCode.ResourceExhausted, problem.Detail),
+            _ when type == ProblemType.LeaseLimit => (StatusCode.ResourceExhausted, problem.Detail),
             _ when type == ProblemType.QuotaReached || type == ProblemType.DiskFull => (StatusCode.ResourceExhausted, "mvcc: database space exceeded"),
             _ when type == ProblemType.Compacted => (StatusCode.OutOfRange, "mvcc: required revision has been compacted"),
             _ when type == ProblemType.FutureRevision => (StatusCode.OutOfRange, "mvcc: required revision is a future revision"),
@@ -134,6 +139,8 @@ internal static class EtcdErrors
         StatusCode.DeadlineExceeded => StatusCodes.Status504GatewayTimeout,
         _ => StatusCodes.Status500InternalServerError,
     };
+
+    private static Metadata.Entry Pushback(Problem problem) => new(PushbackKey, (problem.RetryAfterSeconds * 1000).ToString(CultureInfo.InvariantCulture));
 
     private static RpcException Of(StatusCode code, string message) => new(new Status(code, "etcdserver: " + message));
 }

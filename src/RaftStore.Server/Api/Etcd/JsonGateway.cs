@@ -147,12 +147,12 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
         where T : new()
     {
         using BodyBuffer body = bodies.NewBuffer();
-        if (await bodies.ReadAsync(context, request.IsPublic ? PublicLimit : request.Policy, body) is { } refused)
+        if ((await bodies.ReadAsync(context, request.IsPublic ? PublicLimit : request.Policy, body) ?? await request.TurnToParseAsync(body.Bytes.Length))
+            is { } refused)
         {
             return (null, refused);
         }
 
-        await context.TurnToParse(body.Bytes.Length);
         try
         {
             return (body.Bytes.Span.Trim(" \t\r\n"u8).IsEmpty ? [new T()] : EtcdJson.Read<T>(body.Bytes.Span, maxCount), null);

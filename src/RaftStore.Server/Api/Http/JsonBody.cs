@@ -28,8 +28,7 @@ internal static class JsonBody
     {
         using BodyBuffer buffer = bodies.NewBuffer();
         T body = default!;
-        Problem? problem = await bodies.ReadJsonAsync(context, request.Policy, buffer);
-        await context.TurnToParse(problem is null ? buffer.Bytes.Length : 0);
+        Problem? problem = await bodies.ReadJsonAsync(context, request.Policy, buffer) ?? await request.TurnToParseAsync(buffer.Bytes.Length);
         problem ??= Parse(buffer.Bytes.Span, out body, limits);
         return (body, problem);
     }
