@@ -36,8 +36,9 @@ internal sealed class MemoryBudget(long totalBytes)
     /// <summary>The memory for writes that wait in a fair queue, in bytes. It is half of <see cref="Requests"/>, so a flood leaves room for others.</summary>
     public long FairQueueBytes => Math.Clamp(totalBytes / 16, CommandBytes, 96 << 20);
 
-    /// <summary>Limits the memory of large gRPC requests, from their arrival until their response.</summary>
-    public MemoryLimiter Requests { get; } = new(totalBytes / 8);
+    /// <summary>Limits the memory of large gRPC requests, from their arrival until their response. One connection may take seven eighths, because an
+    /// application may send all its puts over one connection.</summary>
+    public MemoryLimiter Requests { get; } = new(totalBytes / 8) { ThresholdFactor = 7 };
 
     /// <summary>Limits the memory of large responses that clients have not read yet.</summary>
     public MemoryLimiter Responses { get; } = new(totalBytes / 16);

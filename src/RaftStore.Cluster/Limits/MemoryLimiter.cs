@@ -34,6 +34,9 @@ internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 300
     /// <summary>The size of the share, in bytes.</summary>
     public long CapacityBytes => capacityBytes;
 
+    /// <summary>An owner may hold this many times the bytes that are still free.</summary>
+    public int ThresholdFactor { get; init; } = 1;
+
     /// <summary>The largest permit, in bytes. It is large enough for two values of the maximum size (a new and a previous value), in any encoding.</summary>
     public long MaxPermitBytes => Math.Max(2 * capacityBytes, 68 << 20);
 
@@ -51,7 +54,7 @@ internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 300
             bool isLarge = bytes > capacityBytes / 4;
             long ownLargeBytes = _largeOwner == owner ? _largeBytes : 0;
             if (isLarge ? _largeBytes > ownLargeBytes || _largeBytes + bytes > MaxPermitBytes
-                : capacityBytes - (_usedBytes - _largeBytes) - bytes < (holder?.Bytes ?? 0) - ownLargeBytes)
+                : (capacityBytes - (_usedBytes - _largeBytes) - bytes) * ThresholdFactor < (holder?.Bytes ?? 0) - ownLargeBytes)
             {
                 return null;
             }

@@ -100,6 +100,35 @@ public sealed class FairQueuingTests
     }
 
     [Fact]
+    public async Task LongPut_BesideAConnectionThatFloods_StillGetsMemory()
+    {
+        await using TestServer server = await TestServer.StartReadyAsync(("request-timeout", "10m"), ("max-memory", "128MiB"));
+        using EtcdCaller greedy = new(server.BaseAddress, sharesOneConnection: true);
+        using EtcdCaller modest = new(server.BaseAddress);
+        PriorityLevel writes = Levels(server).Single(level => level.Name == "writes");
+        Seats seats = TakeAll(server, "writes");
+        List<Task> puts = [];
+        while (await IsQueuedAsync(greedy))
+        {
+        }
+
+        bool isQueued = await IsQueuedAsync(modest);
+        seats.Release(isSample: false);
+        await Task.WhenAll(puts).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+
+        Assert.True(isQueued);
+
+        async Task<bool> IsQueuedAsync(EtcdCaller caller)
+        {
+            int before = writes.Load.Waiting;
+            Task put = caller.PutAsync("x", new string('x', 1_000_000));
+            puts.Add(put);
+            await TestServer.UntilAsync(() => Task.FromResult(put.IsCompleted || writes.Load.Waiting > before), "the put is queued or refused");
+            return !put.IsCompleted;
+        }
+    }
+
+    [Fact]
     public async Task Write_FairQueuingIsDisabled_NeedsNoSeat()
     {
         await using TestServer server = await TestServer.StartReadyAsync(("disable-fair-queuing", "true"));

@@ -41,7 +41,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
             server.MaxRequestBodySize = null;
         }
 
-        MeteredRequestBody request = new(budget.Requests, context.Request.BodyReader, isPublic ? new CancellationTokenSource(PublicTimeout) : null);
+        MeteredRequestBody request = new(budget.Requests, context, context.Request.BodyReader, isPublic ? new CancellationTokenSource(PublicTimeout) : null);
         context.Features.Set<IRequestBodyPipeFeature>(request);
         context.Response.RegisterForDispose(request);
     }
@@ -106,7 +106,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
 
     /// <summary>A request body that charges its buffered bytes to the budget.</summary>
     /// <param name="publicDeadline">The deadline of a request that may be unauthenticated; null for other requests.</param>
-    private sealed class MeteredRequestBody(MemoryLimiter memory, PipeReader body, CancellationTokenSource? publicDeadline)
+    private sealed class MeteredRequestBody(MemoryLimiter memory, HttpContext context, PipeReader body, CancellationTokenSource? publicDeadline)
         : PipeReader, IRequestBodyPipeFeature, IDisposable
     {
         private MemoryLimiter.Permit? _permit;
@@ -150,9 +150,10 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
                     throw EtcdErrors.Of(TooLongForPublic);
                 }
 
-                // Charge the memory per request, not per connection, because an application may send all its puts over one connection.
+                // Charge the connection, so that a flood leaves memory for others. Only one request at a time may get memory beyond the capacity.
+                object owner = bytes > memory.CapacityBytes / 4 ? this : ResponseMemoryLimiter.OwnerOf(context);
                 _permit?.Dispose();
-                _permit = memory.TryAcquire(this, bytes) ?? throw EtcdErrors.TooManyRequests(NoMemory);
+                _permit = memory.TryAcquire(owner, bytes) ?? throw EtcdErrors.TooManyRequests(NoMemory);
             }
         }
     }
