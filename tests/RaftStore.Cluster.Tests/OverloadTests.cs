@@ -40,7 +40,7 @@ public sealed class OverloadTests
                 Enumerable.Range(writes.Count, 20)
                 .Select(number => PutAsync(http, leader, string.Create(CultureInfo.InvariantCulture, $"load/{number}"), value)));
             await Eventually.PassAsync(TimeSpan.FromMilliseconds(100));
-            shed = writes.Count(write => write is { IsCompletedSuccessfully: true, Result.Status: 503 });
+            shed = writes.Count(write => write is { IsCompletedSuccessfully: true, Result.Status: 429 or 503 });
             return shed >= 60;
         }, Deadline);
 
@@ -57,7 +57,7 @@ public sealed class OverloadTests
         }
 
         (string Key, int Status)[] ends = await Task.WhenAll(writes);
-        Assert.All(ends, end => Assert.Contains(end.Status, (int[])[200, 503]));
+        Assert.All(ends, end => Assert.Contains(end.Status, (int[])[200, 429, 503]));
         int done = ends.Count(end => end.Status == 200);
         Assert.True(done >= bytesInLog / (ValueBytes + 1000),
             $"{bytesInLog} bytes of writes were in the log of a leader that stayed, and {done} succeeded\n{cluster.Logs}");

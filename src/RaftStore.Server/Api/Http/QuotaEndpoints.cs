@@ -42,7 +42,7 @@ internal sealed class QuotaEndpoints(KvService store, BodyReader bodies, CommonH
         }
 
         (SetQuotaRequest body, Problem? invalid) = await bodies.ReadJsonAsync<SetQuotaRequest>(context, request);
-        if (invalid is not null || body is (null, null) or (< 0 or > MaxLimit, _) or (_, < 0 or > MaxLimit))
+        if (invalid is not null || body is (null, null) or ( < 0 or > MaxLimit, _) or (_, < 0 or > MaxLimit))
         {
             return invalid ?? JsonBody.Invalid($"Give 'maxBytes', 'maxKeys' or both, from 0 to {MaxLimit}. To remove a quota, use DELETE.");
         }
