@@ -78,8 +78,9 @@ internal sealed class ControlPlane : IDisposable
         $"--controllers={controllers},serviceaccount,garbagecollector",
     ]);
 
-    public void StartScheduler() =>
-        _scheduler = ServerProcess.StartProgram(["kube-scheduler", $"--kubeconfig={Kubeconfig}", "--leader-elect=false", "--secure-port=0"]);
+    // A pod can stay pending although its claim was bound a moment later. By default, the scheduler tries such a pod again only after five minutes.
+    public void StartScheduler() => _scheduler = ServerProcess.StartProgram(
+        ["kube-scheduler", $"--kubeconfig={Kubeconfig}", "--leader-elect=false", "--secure-port=0", "--pod-max-in-unschedulable-pods-duration=5s"]);
 
     public async Task<HttpStatusCode> SendAsync(HttpMethod method, string path, object? body = null)
     {
