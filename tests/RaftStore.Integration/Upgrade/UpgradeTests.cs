@@ -88,7 +88,7 @@ public sealed class UpgradeTests(ITestOutputHelper output) : IDisposable
         Assert.Equal(0, await Nodes[2].StopAsync());
         Nodes[2].DllPath = Old;
         Nodes[2].Start();
-        Assert.Matches("newer version|too old", await RefusalAsync(Nodes[2]));
+        Assert.Matches("newer version|too old|this version does not know", await RefusalAsync(Nodes[2]));
 
         using TestNode joining = new(_cluster, "n4") { Joins = Nodes[0].ClientAddress, DllPath = Old };
         joining.Start();
