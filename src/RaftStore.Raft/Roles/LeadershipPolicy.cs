@@ -81,8 +81,7 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
 
     /// <summary>True if a transfer to this follower would be quick: its missing entries are in flight, and it responded within the last minimum election
     /// timeout.</summary>
-    public bool IsReadyForTransfer(Progress follower) => follower.State == ProgressState.Replicate && follower.LastContactMs >= 0
-        && state.NowMs - follower.LastContactMs < state.Options.MinElectionTimeoutMs;
+    public bool IsReadyForTransfer(Progress follower) => follower.State == ProgressState.Replicate && replicator.IsResponsive(follower);
 
     // Leadership leaves a voter that is far above, and returns only to a voter that is close. The gap between the two thresholds is the hysteresis.
     private static bool IsFarAbove(long roundTripMs, long referenceMs) => roundTripMs > 2 * (referenceMs + ToleranceMs);
