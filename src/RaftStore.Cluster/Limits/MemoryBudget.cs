@@ -33,7 +33,7 @@ internal sealed class MemoryBudget(long totalBytes)
     /// <summary>The memory for writes that are waiting to be proposed, in bytes.</summary>
     public long QueuedBytes => Math.Clamp(totalBytes / 16, CommandBytes, 32 << 20);
 
-    /// <summary>The memory for writes that wait in a fair queue, in bytes. It is half of <see cref="Requests"/>, so a flood leaves room for others.</summary>
+    /// <summary>The memory for requests that wait in the fair queues, in bytes. Each priority level may use this much.</summary>
     public long FairQueueBytes => Math.Clamp(totalBytes / 16, CommandBytes, 96 << 20);
 
     /// <summary>Limits the memory of large gRPC requests, from their arrival until their response. One connection may take seven eighths, because an

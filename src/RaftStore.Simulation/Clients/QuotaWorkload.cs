@@ -16,7 +16,7 @@ internal sealed class QuotaWorkload(ulong seed)
     private readonly RandomStream _random = new(seed, "quotas");
 
     /// <summary>Draws a request to send instead of the next ordinary one; null to send the ordinary one.</summary>
-    /// <remarks>Only some seeds use quotas. The condition matches no seed of a regression test or a mutant, so those still reproduce the same runs.</remarks>
+    /// <remarks>One seed in 14 uses quotas. Changing the condition changes the runs of recorded seeds.</remarks>
     public SimulatedRequest? Draw()
         => seed % 28 is 10 or 17 && _random.OneIn(3) ? new(RequestKind.Quota, null, "quota", DrawCommand().ToArray()) : null;
 

@@ -88,6 +88,7 @@ internal static class EtcdErrors
 
         if (type == ProblemType.PrefixQuotaReached)
         {
+            // etcd's clients do not retry this code. The message is not etcd's "database space exceeded", which would mean that the whole cluster is full.
             return new(Of(StatusCode.ResourceExhausted, problem.Detail).Status, new Metadata { Pushback(problem) });
         }
 
@@ -96,8 +97,6 @@ internal static class EtcdErrors
             _ when problem == OutcomeMapper.NotSupportedByAll => (StatusCode.Unavailable, problem.Detail),
             _ when type == ProblemType.Timeout || type == ProblemType.NotProposed || type == ProblemType.NoLeader
                 => (StatusCode.Unavailable, "request timed out"),
-
-            // etcd's clients do not retry this code. The message is not etcd's "database space exceeded", which would mean that the whole cluster is full.
             _ when type == ProblemType.LeaseLimit => (StatusCode.ResourceExhausted, problem.Detail),
             _ when type == ProblemType.QuotaReached || type == ProblemType.DiskFull => (StatusCode.ResourceExhausted, "mvcc: database space exceeded"),
             _ when type == ProblemType.Compacted => (StatusCode.OutOfRange, "mvcc: required revision has been compacted"),
