@@ -182,7 +182,7 @@ internal static class CheckCommand
             }
         }
 
-        throw new UsageException($"--cluster-script '{path}' does not exist; --chaos kill, failover and pause need it");
+        throw new UsageException($"--cluster-script '{path}' does not exist; --chaos kill, failover, pause and zonekill need it");
     }
 
     /// <summary>Checks that the report can be written, so that a bad path fails before the run starts.</summary>

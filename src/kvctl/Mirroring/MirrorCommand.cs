@@ -33,8 +33,8 @@ internal sealed class MirrorCommand
         MirrorCommand mirror = new();
         var split = new Option<bool>("--allow-split")
         {
-            Description = "If the mirror must catch up by more than fits into one transaction (16 MiB), mark the destination incomplete and copy again, "
-                + "instead of stopping.",
+            Description = "If the mirror must catch up by more than fits into one transaction (at most 16 MiB), mark the destination incomplete and copy "
+                + "again, instead of stopping.",
         };
         var metrics = new Option<string?>("--metrics-listen") { Description = "Serve the lag to Prometheus here, without TLS or login.", HelpName = "URL" };
         var command = new Command(
