@@ -25,7 +25,7 @@
 #   Install       follows docs/install.md on three Debian systems with systemd;
 #                 needs root and scripts/package.sh, so it runs only if named
 #   Upgrade       a rolling upgrade from an older commit, and the way back;
-#                 FROM=COMMIT chooses one with a lower rules version
+#                 FROM=COMMIT chooses another with rules version 1
 #   Zones         real delay between network namespaces: slow leaders, zones,
 #                 the table of docs/regions.md, and ten minutes of overload
 #                 (OVERLOAD_SECONDS=N); needs root and an idle machine, so it
