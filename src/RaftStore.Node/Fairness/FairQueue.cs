@@ -35,6 +35,9 @@ internal sealed class FairQueue
     /// <summary>The lanes that have requests, in no particular order.</summary>
     public IEnumerable<Lane> ActiveLanes => _active.UnorderedItems.Select(item => item.Element);
 
+    /// <summary>The request whose turn it is; null if the queue is empty.</summary>
+    public QueuedRequest? Next => _active.TryPeek(out Lane? lane, out _) ? lane.First : null;
+
     public void Enqueue(QueuedRequest request)
     {
         Lane lane = request.Lane = ShortestLane(request.Flow.Connection);

@@ -2,7 +2,7 @@ namespace RaftStore.Node.Fairness;
 
 /// <summary>The load of a <see cref="PriorityLevel"/>.</summary>
 /// <param name="Seats">The current limit.</param>
-/// <param name="UsedSeats">The seats of the running requests.</param>
+/// <param name="UsedSeats">The seats of the running requests, including those from the reserve.</param>
 /// <param name="Waiting">The number of queued requests.</param>
 /// <param name="Queued">How many requests have been queued so far.</param>
 /// <param name="Rejected">How many of those were rejected.</param>
@@ -11,8 +11,13 @@ public readonly record struct LevelLoad(long Seats, long UsedSeats, int Waiting,
 
 /// <summary>A number of seats for one kind of work, and a <see cref="FairQueue"/> in front of them. A request starts if any seat is free, even if it needs
 /// more. While nothing waits, taking and releasing seats needs no lock and no allocation. Thread-safe.</summary>
+/// <remarks>Seats are released once per group commit, so even the first request in the queue would wait for most of a commit. A cheap request that arrives
+/// ahead of all waiting ones therefore starts at once, on a small reserve of extra seats. FQ-CoDel treats sparse flows in the same way (RFC 8290).</remarks>
 public sealed class PriorityLevel : IDisposable
 {
+    /// <summary>The reserve has as many seats as the limit divided by this number.</summary>
+    private const int ReserveDivisor = 8;
+
     /// <summary>How often waiting requests are checked for timeouts.</summary>
     private static readonly TimeSpan SweepInterval = TimeSpan.FromMilliseconds(50);
 
@@ -25,6 +30,7 @@ public sealed class PriorityLevel : IDisposable
     private readonly long _startedTimestamp;
     private readonly long _startedUs;
     private long _usedSeats;
+    private long _usedReserve;
     private int _waiting;
     private bool _isSweeping;
     private (long Queued, long Rejected, long WaitedUs) _totals;
@@ -62,7 +68,7 @@ public sealed class PriorityLevel : IDisposable
         {
             lock (_gate)
             {
-                return new(Limit, _usedSeats, _queue.Count, _totals.Queued, _totals.Rejected, TimeSpan.FromMicroseconds(_totals.WaitedUs));
+                return new(Limit, _usedSeats + _usedReserve, _queue.Count, _totals.Queued, _totals.Rejected, TimeSpan.FromMicroseconds(_totals.WaitedUs));
             }
         }
     }
@@ -81,7 +87,7 @@ public sealed class PriorityLevel : IDisposable
     public bool TryTake(long cost, out Seats seats)
     {
         bool isFree = HasFreeSeat;
-        seats = isFree ? Take(cost, NowUs, lane: null) : default;
+        seats = isFree ? Take(cost, NowUs) : default;
         return isFree;
     }
 
@@ -104,6 +110,11 @@ public sealed class PriorityLevel : IDisposable
             request.ArrivedUs = NowUs;
             _queue.Enqueue(request);
             _totals.Queued++;
+            if (_queue.Next == request && Volatile.Read(ref _usedReserve) + request.Cost <= Limit / ReserveDivisor)
+            {
+                Start(_queue.Dequeue(), request.ArrivedUs, isReserve: true);
+            }
+
             while (_queue.Count > MaxWaiting || _queue.Bytes > MaxWaitingBytes)
             {
                 // Make room at the expense of the greediest flow, not of whoever comes next.
@@ -130,7 +141,7 @@ public sealed class PriorityLevel : IDisposable
 
     internal void Release(in Seats seats, bool isSample, long extraCost)
     {
-        Interlocked.Add(ref _usedSeats, -seats.Count);
+        Interlocked.Add(ref seats.IsReserve ? ref _usedReserve : ref _usedSeats, -seats.Count);
         bool hasWaiters = Volatile.Read(ref _waiting) > 0;
         if (isSample && _limit.Record(seats.Count, seats.GrantedUs, NowUs, hasWaiters))
         {
@@ -177,26 +188,30 @@ public sealed class PriorityLevel : IDisposable
         }
     }
 
-    private Seats Take(long cost, long nowUs, FairQueue.Lane? lane)
+    private Seats Take(long cost, long nowUs, FairQueue.Lane? lane = null, bool isReserve = false)
     {
-        Interlocked.Add(ref _usedSeats, cost);
-        return new Seats(this, cost, nowUs, lane);
+        Interlocked.Add(ref isReserve ? ref _usedReserve : ref _usedSeats, cost);
+        return new Seats(this, cost, nowUs, lane) { IsReserve = isReserve };
+    }
+
+    private void Start(QueuedRequest request, long nowUs, bool isReserve)
+    {
+        if (request.HasExpired(nowUs))
+        {
+            Reject(request, QueueRejection.TimedOut, nowUs - request.ArrivedUs, nowUs);
+            return;
+        }
+
+        request.Seats = Take(request.Cost, nowUs, request.Lane, isReserve);
+        _totals.WaitedUs += nowUs - request.ArrivedUs;
+        Resume(request);
     }
 
     private void Dispatch(long nowUs)
     {
         while (_queue.Count > 0 && Volatile.Read(ref _usedSeats) < Limit)
         {
-            QueuedRequest request = _queue.Dequeue();
-            if (request.HasExpired(nowUs))
-            {
-                Reject(request, QueueRejection.TimedOut, nowUs - request.ArrivedUs, nowUs);
-                continue;
-            }
-
-            request.Seats = Take(request.Cost, nowUs, request.Lane);
-            _totals.WaitedUs += nowUs - request.ArrivedUs;
-            Resume(request);
+            Start(_queue.Dequeue(), nowUs, isReserve: false);
         }
 
         Volatile.Write(ref _waiting, _queue.Count);

@@ -107,6 +107,9 @@ public readonly struct Seats
 
     internal FairQueue.Lane? Lane { get; }
 
+    /// <summary>True if the seats are from the level's reserve.</summary>
+    internal bool IsReserve { get; init; }
+
     /// <summary>Gives the seats back. Call this exactly once.</summary>
     /// <param name="isSample">True if the request went through the cluster, so that its latency says how loaded the cluster is.</param>
     /// <param name="extraCost">The cost that was not known beforehand. It delays the later requests of the same queue.</param>

@@ -80,6 +80,29 @@ public sealed class PriorityLevelTests
     }
 
     [Fact]
+    public void SmallRequests_AllSeatsTakenByAFlood_StartOnTheReserveUntilItIsFull()
+    {
+        using LevelHarness harness = new(AdaptiveLimit.Fixed(80));
+        List<Seats> running = [];
+        for (int i = 0; i < 10; i++)
+        {
+            LevelHarness.Send(new QueuedRequest(harness.Level, new Flow("greedy", 0), cost: 100), _ => { });
+        }
+
+        for (int i = 1; i <= 11; i++)
+        {
+            LevelHarness.Send(new QueuedRequest(harness.Level, new Flow($"modest {i}", i), cost: 1), running.Add);
+        }
+
+        harness.RunFor(1);
+        Assert.Equal((10, 110), (running.Count, harness.Level.Load.UsedSeats));
+
+        // The flood does not get the reserve when it is free again.
+        running.ForEach(seats => seats.Release(isSample: false));
+        Assert.Equal((100, 10), (harness.Level.Load.UsedSeats, harness.Level.Load.Waiting));
+    }
+
+    [Fact]
     public void Cost_KnownOnlyAfterwards_DelaysTheSameFlow()
     {
         using LevelHarness harness = new(AdaptiveLimit.Fixed(1));
@@ -224,7 +247,7 @@ public sealed class PriorityLevelTests
             (ends[request], long arrivedUs) = (0, harness.NowUs);
             LevelHarness.Send(request, seats => Run(request, seats, arrivedUs), () => ends[request]++);
             LevelLoad load = harness.Level.Load;
-            Assert.True(load.Waiting <= maxWaiting && load.UsedSeats < limit + 20, $"seed {seed}: a bound is exceeded: {load}");
+            Assert.True(load.Waiting <= maxWaiting && load.UsedSeats < limit + (limit / 8) + 20, $"seed {seed}: a bound is exceeded: {load}");
             Assert.True(load.Waiting == 0 || load.UsedSeats >= limit, $"seed {seed}: a request waits although a seat is free");
         }
 
