@@ -74,7 +74,11 @@ namespace RaftStore.Etcd;
 [ProtoSerializable(typeof(ProclaimRequest))]
 [ProtoSerializable(typeof(KeyValue))]
 [ProtoSerializable(typeof(StoredLease))]
-internal sealed partial class EtcdModel : TypeModel;
+internal sealed partial class EtcdModel : TypeModel
+{
+    /// <summary>True for the exceptions with which protobuf-net reports malformed input.</summary>
+    public static bool IsMalformed(Exception failure) => failure is ProtoException or InvalidOperationException or OverflowException or EndOfStreamException;
+}
 
 /// <summary>Connects <see cref="EtcdModel"/> with gRPC.</summary>
 [UnconditionalSuppressMessage("Trimming", "IL2091", Justification = "The model's serializers are made at compile time and reflect over nothing.")]
@@ -118,7 +122,7 @@ internal static class EtcdMarshaller<T>
         {
             return context.PayloadLength == 0 ? new T() : EtcdModel.Instance.Deserialize<T>(context.PayloadAsReadOnlySequence());
         }
-        catch (Exception malformed) when (malformed is ProtoException or InvalidOperationException or OverflowException or EndOfStreamException)
+        catch (Exception malformed) when (EtcdModel.IsMalformed(malformed))
         {
             throw new RpcException(new Status(StatusCode.Internal, "the message is not valid protobuf"));
         }

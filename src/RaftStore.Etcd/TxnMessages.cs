@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Text.Json.Serialization;
 using ProtoBuf;
 
@@ -71,6 +72,46 @@ public sealed record TxnRequest
     [ProtoMember(1)] public List<Compare>? Compare { get; init; }
     [ProtoMember(2)] public List<RequestOp>? Success { get; init; }
     [ProtoMember(3)] public List<RequestOp>? Failure { get; init; }
+
+    /// <summary>Counts the comparisons and operations of an encoded request, nested ones included, without decoding them. Counting stops at malformed bytes,
+    /// as decoding does.</summary>
+    internal static int CountParts(ReadOnlySequence<byte> encoded)
+    {
+        int parts = 0;
+        ProtoReader.State reader = ProtoReader.State.Create(encoded, EtcdModel.Instance);
+        try
+        {
+            Count(ref reader, isOperation: false);
+        }
+        catch (Exception malformed) when (EtcdModel.IsMalformed(malformed))
+        {
+            // The decoder reports it.
+        }
+        finally
+        {
+            reader.Dispose();
+        }
+
+        return parts;
+
+        void Count(ref ProtoReader.State reader, bool isOperation)
+        {
+            for (int field; (field = reader.ReadFieldHeader()) > 0;)
+            {
+                parts += isOperation ? 0 : 1;
+                if (isOperation ? field == 4 : field is 2 or 3)
+                {
+                    SubItemToken nested = reader.StartSubItem();
+                    Count(ref reader, !isOperation);
+                    reader.EndSubItem(nested);
+                }
+                else
+                {
+                    reader.SkipField();
+                }
+            }
+        }
+    }
 }
 
 [ProtoContract]

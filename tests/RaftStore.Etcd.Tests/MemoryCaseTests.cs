@@ -186,6 +186,32 @@ public sealed class MemoryCaseTests : IDisposable
         Assert.Equal((0, term), (done.Responses[1].ResponseRange!.Count, await _cluster.TermAsync()));
     }
 
+    [Fact]
+    public async Task Transactions_OfManyTinyParts_AreChargedForTheirDecodedSize()
+    {
+        TestNode node = await StartAsync(1);
+        EtcdCaller etcd = Connect(node);
+        (StatusCode, string) tooLarge = (StatusCode.InvalidArgument, "etcdserver: request is too large");
+
+        Assert.Equal(tooLarge, await etcd.RefusalAsync(EtcdMethods.Txn, Nested(width: 32, depth: 4)));
+        Assert.Equal(tooLarge, await etcd.RefusalAsync(EtcdMethods.MemberAdd, new MemberAddRequest { PeerUrls = [.. Enumerable.Repeat("x", 4_000_000)] }));
+        string json = $"{{\"compare\":[{string.Join(',', Enumerable.Repeat("{}", 1_500_000))}]}}";
+        Assert.Contains("request is too large", (await node.Http.SendJsonAsync(HttpMethod.Post, "/v3/kv/txn", json)).Body, StringComparison.Ordinal);
+
+        // Each of these fits, but not all at once.
+        Task<TxnResponse>[] calls = [.. Enumerable.Range(0, 16).Select(_ => etcd.CallAsync(EtcdMethods.Txn, Nested(width: 40, depth: 3)))];
+        await Task.WhenAll((IEnumerable<Task>)calls).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        Assert.Contains(calls, call => call.IsCompletedSuccessfully);
+        Assert.All(calls.Where(call => call.IsFaulted), call => Assert.Contains("too many requests", call.Exception!.Message, StringComparison.Ordinal));
+        Assert.True(node.IsRunning, node.Output);
+
+        static TxnRequest Nested(int width, int depth) => new()
+        {
+            Success = [.. Enumerable.Repeat<RequestOp>(
+                depth == 1 ? new() { RequestDeleteRange = new() { Key = Bytes("k") } } : new() { RequestTxn = Nested(width, depth - 1) }, width)],
+        };
+    }
+
     private static ReadOnlyMemory<byte> KeyOf(int number, int keyBytes) => Bytes(FormattableString.Invariant($"k/{number:D8}").PadRight(keyBytes, 'x'));
 
     private static Task FillAsync(EtcdCaller etcd, int count, int keyBytes, int valueBytes) => Parallel.ForEachAsync(

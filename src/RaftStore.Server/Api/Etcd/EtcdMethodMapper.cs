@@ -29,7 +29,7 @@ internal sealed class EtcdMethodMapper(EtcdInterceptor interceptor, JsonGateway 
         where TResponse : class, new() => Add(permission, new EtcdMethod(
             method, jsonPaths, (context, request) => gateway.CallAsync(context, request, handler),
             (grpc, metadata) => grpc.AddServerStreamingMethod(
-                method, metadata, (_, request, responses, context) => CallAsync(handler, request, responses, context))));
+                memory.LimitDecoding(method), metadata, (_, request, responses, context) => CallAsync(handler, request, responses, context))));
 
     /// <summary>Adds a method with one request and many responses.</summary>
     public EtcdMethod ServerStream<TRequest, TResponse>(Method<TRequest, TResponse> method, RequiredPermission permission,
@@ -40,7 +40,8 @@ internal sealed class EtcdMethodMapper(EtcdInterceptor interceptor, JsonGateway 
             (context, request) => gateway.StreamAsync<TRequest, TResponse>(
                 context, request, (call, requests, responses) => handler(call, requests[0], responses)),
             (grpc, metadata) => grpc.AddServerStreamingMethod(
-                method, metadata, (_, request, responses, context) => StreamAsync(context, call => handler(call, request, responses)))));
+                memory.LimitDecoding(method), metadata,
+                (_, request, responses, context) => StreamAsync(context, call => handler(call, request, responses)))));
 
     /// <summary>Adds a method with many requests and many responses.</summary>
     public EtcdMethod DuplexStream<TRequest, TResponse>(Method<TRequest, TResponse> method, RequiredPermission permission,
@@ -51,7 +52,8 @@ internal sealed class EtcdMethodMapper(EtcdInterceptor interceptor, JsonGateway 
             (context, request) => gateway.StreamAsync<TRequest, TResponse>(
                 context, request, (call, requests, responses) => handler(call, new ListReader<TRequest>(requests), responses)),
             (grpc, metadata) => grpc.AddDuplexStreamingMethod(
-                method, metadata, (_, requests, responses, context) => StreamAsync(context, call => handler(call, requests, responses)))));
+                memory.LimitDecoding(method), metadata,
+                (_, requests, responses, context) => StreamAsync(context, call => handler(call, requests, responses)))));
 
     /// <summary>Maps the methods that have been added.</summary>
     public void MapAll(IEndpointRouteBuilder routes)

@@ -5,7 +5,7 @@ using RaftStore.Kv.Commands.Transactions;
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>Transactions: etcd's method <c>Txn</c>.</summary>
-internal sealed class EtcdTxnService(NodeService node, KvService store)
+internal sealed class EtcdTxnService(NodeService node, KvService store, MessageMemoryLimiter memory)
 {
     /// <summary>How many bytes a comparison or an operation may grow when the request is encoded as a command.</summary>
     private const int PartOverheadBytes = 64;
@@ -18,6 +18,7 @@ internal sealed class EtcdTxnService(NodeService node, KvService store)
     public async Task<TxnResponse> TxnAsync(EtcdCall call, TxnRequest request)
     {
         int parts = EtcdTxnValidator.Check(request);
+        using IDisposable? permit = call.Http is { } http ? memory.HoldParts(http, parts) : null;
         KvTransaction transaction = ToTransaction(request);
 
         // A mirror adds its checkpoint to a transaction that may already have the maximum length, and crosses a gap in one transaction.

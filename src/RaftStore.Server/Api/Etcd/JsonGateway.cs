@@ -147,8 +147,8 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
         where T : new()
     {
         using BodyBuffer body = bodies.NewBuffer();
-        if ((await bodies.ReadAsync(context, request.IsPublic ? PublicLimit : request.Policy, body) ?? await request.TurnToParseAsync(body.Bytes.Length))
-            is { } refused)
+        if ((await bodies.ReadAsync(context, request.IsPublic ? PublicLimit : request.Policy, body) ?? memory.CheckDecoding(body.Bytes.Span)
+            ?? await request.TurnToParseAsync(body.Bytes.Length)) is { } refused)
         {
             return (null, refused);
         }

@@ -1,3 +1,4 @@
+using Grpc.Core;
 using Microsoft.AspNetCore.Http.Features;
 using RaftStore.Cluster.Limits;
 using RaftStore.Etcd;
@@ -5,8 +6,8 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>Charges the <see cref="MemoryBudget"/> for the memory that slow clients can hold: long requests that are still arriving, and long responses that
-/// the client has not read yet.</summary>
+/// <summary>Charges the <see cref="MemoryBudget"/> for the memory that clients can hold: long requests that are still arriving, requests that grow when they
+/// are decoded, and long responses that the client has not read yet.</summary>
 internal sealed class MessageMemoryLimiter(MemoryBudget budget)
 {
     /// <summary>Messages shorter than this are not charged. The limit on concurrent calls bounds their total size.</summary>
@@ -18,11 +19,20 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
     /// <summary>An item is up to this many times larger in JSON than in protobuf, because of base64 and field names.</summary>
     private const int JsonFactor = 2;
 
+    /// <summary>The objects for one comparison or operation, from decoding to the response, in bytes. On the wire it may take as few as two.</summary>
+    private const int PartBytes = 512;
+
+    /// <summary>A list of numbers or short strings is up to this many times larger after decoding.</summary>
+    private const int ListFactor = 16;
+
     private static readonly TimeSpan PublicTimeout = TimeSpan.FromSeconds(10);
 
     private static readonly Problem NoMemory = new(ProblemType.Overloaded, "This node's memory budget for requests is in use (--max-memory). Try again.");
 
     private static readonly Problem TooLongForPublic = new(ProblemType.ValueTooLarge, $"This request may have at most {FreeBytes} bytes.");
+
+    private static readonly Problem TooManyParts = new(ProblemType.ValueTooLarge,
+        "The request has too many parts for this node's memory budget (--max-memory). Split it.");
 
     /// <summary>Checks the length of a request that needs no authentication.</summary>
     public static ValueTask<Problem?> CheckPublicAsync(long bytes) => new(bytes > FreeBytes ? TooLongForPublic : null);
@@ -46,11 +56,40 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
         context.Response.RegisterForDispose(request);
     }
 
+    /// <summary>Returns a method that refuses a request before decoding it, if its objects could not fit into the budget.</summary>
+    public Method<TRequest, TResponse> LimitDecoding<TRequest, TResponse>(Method<TRequest, TResponse> method)
+    {
+        Marshaller<TRequest> inner = method.RequestMarshaller;
+        return new(method.Type, method.ServiceName, method.Name, new(inner.ContextualSerializer, Read), method.ResponseMarshaller);
+
+        TRequest Read(DeserializationContext message)
+        {
+            long maxBytes = budget.Requests.MaxPermitBytes - message.PayloadLength;
+            bool fits = (long)message.PayloadLength * PartBytes / 2 <= maxBytes || (
+                typeof(TRequest) == typeof(TxnRequest) ? (long)TxnRequest.CountParts(message.PayloadAsReadOnlySequence()) * PartBytes <= maxBytes
+                : !HasLists(typeof(TRequest)) || (long)message.PayloadLength * ListFactor <= maxBytes);
+            return fits ? inner.ContextualDeserializer(message) : throw EtcdErrors.Of(TooManyParts);
+        }
+
+        static bool HasLists(Type type) => type == typeof(WatchRequest) || type == typeof(MemberAddRequest) || type == typeof(MemberUpdateRequest);
+    }
+
+    /// <summary>Like <see cref="LimitDecoding"/>, for a body of the JSON gateway. Keys and values are in base64, so each brace begins an object.</summary>
+    /// <returns>Null, or the error to respond with.</returns>
+    public Problem? CheckDecoding(ReadOnlySpan<byte> json) => (long)json.Count((byte)'{') * PartBytes > budget.Requests.MaxPermitBytes ? TooManyParts : null;
+
+    /// <summary>Charges the objects of a transaction to the budget.</summary>
+    /// <param name="parts">The number of its comparisons and operations.</param>
+    /// <returns>The permit; null if the transaction is small.</returns>
+    /// <exception cref="RpcException">The transaction does not fit into the memory budget now.</exception>
+    public IDisposable? HoldParts(HttpContext context, int parts) =>
+        (long)parts * PartBytes is > FreeBytes and long bytes ? Acquire(budget.Requests, context, bytes) : null;
+
     /// <summary>Holds the memory for a response until the request ends.</summary>
     /// <param name="response">The response, which is not encoded yet.</param>
     /// <param name="isJson">True if the response is sent as JSON.</param>
     /// <returns>True if the response is long.</returns>
-    /// <exception cref="Grpc.Core.RpcException">The response does not fit into the memory budget now.</exception>
+    /// <exception cref="RpcException">The response does not fit into the memory budget now.</exception>
     public async ValueTask<bool> HoldAsync<T>(HttpContext context, T response, bool isJson)
     {
         long heldBytes = SizeOf(response);
@@ -75,6 +114,11 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
     /// <summary>Waits until there is enough memory to send a watch response. Dispose of the permit when the client has read the response.</summary>
     public async ValueTask<IDisposable?> HoldForWatchAsync(object owner, long bytes, CancellationToken cancellationToken) => bytes <= FreeBytes
         ? null : await budget.Responses.AcquireAsync(owner, Math.Min(bytes, budget.Responses.MaxPermitBytes), Timeout.InfiniteTimeSpan, cancellationToken);
+
+    /// <summary>Charges the connection, so that a flood leaves memory for others. Only one request at a time may get memory beyond the capacity.</summary>
+    private static MemoryLimiter.Permit Acquire(MemoryLimiter memory, HttpContext context, long bytes) =>
+        memory.TryAcquire(bytes > memory.CapacityBytes / 4 ? context : ResponseMemoryLimiter.OwnerOf(context), bytes)
+        ?? throw EtcdErrors.TooManyRequests(NoMemory);
 
     /// <summary>True if the call changed the store. If so, any error must tell the client that the write was applied.</summary>
     private static bool HasWritten(object? response) => response is DeleteRangeResponse or PutResponse
@@ -150,10 +194,8 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
                     throw EtcdErrors.Of(TooLongForPublic);
                 }
 
-                // Charge the connection, so that a flood leaves memory for others. Only one request at a time may get memory beyond the capacity.
-                object owner = bytes > memory.CapacityBytes / 4 ? this : ResponseMemoryLimiter.OwnerOf(context);
                 _permit?.Dispose();
-                _permit = memory.TryAcquire(owner, bytes) ?? throw EtcdErrors.TooManyRequests(NoMemory);
+                _permit = Acquire(memory, context, bytes);
             }
         }
     }
