@@ -116,6 +116,11 @@ internal sealed class JoinClient : IDisposable
                 return null;
             }
 
+            if (_settings.IsReadReplica && reason.StartsWith("The body cannot have", StringComparison.Ordinal))
+            {
+                reason = "its build does not support read replicas. Upgrade all members first";
+            }
+
             // A retry may succeed: perhaps the cluster cannot resolve this node's address yet.
             bool mayPass = problem?.Type == ErrorTypes.MemberUnreachable;
             if (!mayPass && response.StatusCode is HttpStatusCode.Conflict or HttpStatusCode.BadRequest or HttpStatusCode.NotFound)

@@ -1,5 +1,6 @@
 using System.Diagnostics;
 using System.Globalization;
+using RaftStore.Etcd;
 
 namespace RaftStore.Integration.Failover;
 
@@ -46,6 +47,47 @@ public sealed class FailoverTests : IDisposable
             Assert.Equal(term + 1, await cluster.TermAsync());
             leader.Start();
             await cluster.AllReadyAsync();
+        }
+    }
+
+    [Fact]
+    public async Task Calls_ThatFailWithoutALeader_SucceedDuringAFailover()
+    {
+        TestCluster cluster = await StartAsync(3, hasProxies: false, LongTimeouts);
+        TestNode leader = await cluster.LeaderAsync();
+        Assert.Equal(200, (await leader.Http.SendJsonAsync(HttpMethod.Post, "/v1/locks/held", """{"ttl":"5m"}""")).Status);
+        IReadOnlyList<TestNode> followers = await cluster.FollowersAsync();
+
+        await WriteDuringAsync(cluster, followers, async () =>
+        {
+            Task failover = FailOverAsync();
+            await Task.WhenAll(followers.Select(async node =>
+            {
+                using EtcdCaller etcd = new(new Uri(node.ClientAddress));
+                await Task.WhenAll(
+                    RepeatAsync(() => etcd.CallAsync(EtcdMethods.Range, new() { Key = "k"u8.ToArray(), Serializable = true }, [new("hasleader", "true")])),
+                    RepeatAsync(async () => Assert.Equal(ServingStatus.Serving, (await etcd.CallAsync(EtcdMethods.HealthCheck, new())).Status)),
+                    RepeatAsync(async () => Assert.Equal(200, (await node.Http.SendJsonAsync(HttpMethod.Get, "/health", null)).Status)),
+                    RepeatAsync(async () =>
+                        Assert.Equal(409, (await node.Http.SendJsonAsync(HttpMethod.Post, "/v1/locks/held", """{"wait":"10ms"}""")).Status)));
+            }));
+
+            async Task RepeatAsync(Func<Task> call)
+            {
+                while (!failover.IsCompleted)
+                {
+                    await call();
+                }
+
+                await failover;
+            }
+        });
+
+        async Task FailOverAsync()
+        {
+            await Eventually.PassAsync(TimeSpan.FromSeconds(2));
+            leader.Kill();
+            await cluster.LeaderAsync(otherThan: leader);
         }
     }
 
