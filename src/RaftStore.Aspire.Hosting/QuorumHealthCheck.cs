@@ -7,7 +7,7 @@ namespace RaftStore.Aspire.Hosting;
 /// <summary>Healthy as soon as any node is ready, since a node is ready only with a quorum. So a stopped node does not block <c>WaitFor</c>.</summary>
 internal sealed class QuorumHealthCheck(RaftStoreResource cluster) : IHealthCheck
 {
-    /// <summary>The timeout ends the wait for a frozen node. It is longer than an election.</summary>
+    /// <summary>The timeout limits the wait for a frozen node, but is long enough for an election.</summary>
     private static readonly HttpClient Http = new(new SocketsHttpHandler { UseProxy = false }) { Timeout = TimeSpan.FromSeconds(5) };
 
     public async Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)

@@ -47,7 +47,7 @@ public static class RaftStoreBuilderExtensions
             .WithInitialState(new CustomResourceSnapshot { ResourceType = "RaftStore", State = KnownResourceStates.Starting, Properties = [] })
             .OnInitializeResource(async (_, initialize, cancellationToken) =>
             {
-                // The cluster has no process of its own. Aspire checks its health once it counts as running.
+                // The cluster resource has no process, so mark it as running here. Aspire checks the health of running resources only.
                 await cluster.ConnectionStringExpression.GetValueAsync(cancellationToken).ConfigureAwait(false);
                 ConnectionStringAvailableEvent available = new(cluster, initialize.Services);
                 await initialize.Eventing.PublishAsync(available, cancellationToken).ConfigureAwait(false);
@@ -100,7 +100,7 @@ public static class RaftStoreBuilderExtensions
     {
         IDistributedApplicationBuilder builder = cluster.ApplicationBuilder;
 
-        // Without a proxy: Aspire's proxy accepts connections for a stopped node, so clients would take that node for frozen and wait.
+        // Bypass Aspire's proxy. It accepts connections even for a stopped node, so clients would wait for a timeout.
         return builder.AddExecutable($"{cluster.Resource.Name}-{NodeName(index)}", "dotnet", builder.AppHostDirectory)
             .WithHttpEndpoint(port, name: RaftStoreResource.ClientEndpoint, isProxied: false)
             .WithEndpoint(name: RaftStoreResource.PeerEndpoint, scheme: "tcp", isProxied: false)
@@ -114,7 +114,7 @@ public static class RaftStoreBuilderExtensions
 
     private static void AddArguments(CommandLineArgsCallbackContext context, RaftStoreResource cluster, int index)
     {
-        // A member's directory is useless in a cluster of another size, so each size has its own.
+        // Each cluster size has its own data directories, because a member's data cannot be reused in a cluster of another size.
         string data = cluster.DataDirectory ?? context.ExecutionContext.Services.GetRequiredService<IAspireStore>().BasePath;
         object[] arguments =
         [

@@ -8,7 +8,7 @@ namespace RaftStore.Backup;
 
 /// <summary>A store that was rebuilt from a backup and archived changes.</summary>
 /// <param name="Store">The state at the requested point. The caller owns it.</param>
-/// <param name="LastEntry">The original cluster's latest log entry, as recorded in the files that the restore read.</param>
+/// <param name="LastEntry">The id of the newest log entry that the restored files record.</param>
 /// <param name="IsNewest">True if the files that the restore read contain no change after the requested point.</param>
 public sealed record RestoredStore(KvStore Store, EntryId LastEntry, bool IsNewest);
 
@@ -22,7 +22,7 @@ public sealed class BackupArchive : IDisposable
     /// <summary>Sorts after all names.</summary>
     private const string LastName = "\uffff";
 
-    /// <summary>Limits the list of failed files if the target refuses deletions. Files dropped from the list are eventually pruned.</summary>
+    /// <summary>The maximum number of failed files to remember for deletion. Pruning eventually deletes the others.</summary>
     private const int MaxFailedFiles = 1000;
 
     // Files whose write or check failed, and that may still exist.
@@ -108,7 +108,7 @@ public sealed class BackupArchive : IDisposable
         {
             _target.Write(file.Path, _keys is null ? Encode : sink => _keys.Encrypt(file.Path, sink, Encode));
 
-            // The SHA-256 proves that the file holds the bytes that were written. Parsing them too would build a second copy of the leases in memory.
+            // The SHA-256 proves that the file holds the bytes that were written. Parsing the content would build a second copy of the leases in memory.
             Read(file, reader =>
             {
                 for (int bytes; (bytes = reader.ReadBlock().Length) > 0;)
@@ -262,7 +262,7 @@ public sealed class BackupArchive : IDisposable
     {
         try
         {
-            // Keep intact files of changes: another node may already have resumed archiving after one, so deleting it would leave a gap.
+            // Keep a file of changes if it is intact. Another node may have resumed archiving from its end, so deleting it would leave a gap.
             _failed.FindAll(file => !IsIntactChanges(file)).ForEach(file => _target.Delete(file.Path));
             _failed.Clear();
         }

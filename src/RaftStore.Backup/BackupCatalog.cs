@@ -6,19 +6,19 @@ namespace RaftStore.Backup;
 /// <param name="Backup">The name of the full backup to start from; null for the newest verified backup before that point.</param>
 public sealed record RestorePoint(long Revision = long.MaxValue, DateTime? Time = null, string? Backup = null);
 
-/// <summary>Revisions that can all be restored, with the times at which the first and the last were saved.</summary>
+/// <summary>A range of restorable revisions, with the times at which its first and last revisions were saved.</summary>
 public sealed record RestorableRange(long FirstRevision, DateTime FirstTime, long LastRevision, DateTime LastTime);
 
 /// <summary>The files of one cluster in a target, oldest first.</summary>
-/// <remarks>Lists of changes may overlap, because two nodes may write at the same time. All nodes have the same history, so an overlap is harmless. A restore
-/// cannot continue past a gap between lists.</remarks>
+/// <remarks>Files of changes may overlap, because two nodes may write at the same time. All nodes have the same history, so an overlap is harmless. A restore
+/// cannot continue past a gap between files.</remarks>
 public sealed record BackupCatalog(ClusterId Cluster, IReadOnlyList<ArchiveFile> Backups, IReadOnlyList<ArchiveFile> Changes)
 {
     /// <summary>The newest revision in any file, whether or not it can be restored; 0 if there are no files.</summary>
     public long LastRevision => Backups.Concat(Changes).Select(file => file.Revision).DefaultIfEmpty().Max();
 
-    /// <summary>True if other lists hold all changes of this list. No data is lost if such a list is unreadable, for example after an interrupted upload. A
-    /// list that changes only users or settings is superseded by any later list.</summary>
+    /// <summary>True if other files contain all of this file's changes. No data is lost if such a file is unreadable, for example after an interrupted upload.
+    /// A file that changes only users or settings is superseded by any later file.</summary>
     public bool Replaces(ArchiveFile file) => file.After is { } after && Follow(after, Changes.Where(other => other != file))
         .Any(other => other.Revision >= file.Revision && (after < file.Revision || other.Time >= file.Time));
 
@@ -38,8 +38,8 @@ public sealed record BackupCatalog(ClusterId Cluster, IReadOnlyList<ArchiveFile>
         return ranges;
     }
 
-    /// <summary>The files that a restore may need: one full backup, then lists of changes.</summary>
-    /// <remarks>A restore to a point in time gets all lists up to the next gap, because file names do not show when each change was made.</remarks>
+    /// <summary>The files that a restore may need: one full backup, then files of changes.</summary>
+    /// <remarks>A point-in-time plan includes all files up to the next gap, because file names do not show when each change was made.</remarks>
     /// <exception cref="BackupException">The point is before the oldest backup, or the revision is in a gap or was not archived.</exception>
     public IReadOnlyList<ArchiveFile> Plan(RestorePoint point)
     {
@@ -69,7 +69,7 @@ public sealed record BackupCatalog(ClusterId Cluster, IReadOnlyList<ArchiveFile>
 
     internal BackupException GapAfter(long revision) => NotFound(FormattableString.Invariant($"the archived changes have a gap after revision {revision}"));
 
-    /// <summary>The unbroken sequence of lists that follows the given revision, including lists in which only users or settings changed.</summary>
+    /// <summary>Returns the files of changes from the given revision up to the first gap. Includes files that change only users or settings.</summary>
     internal static IEnumerable<ArchiveFile> Follow(long revision, IEnumerable<ArchiveFile> changes)
     {
         foreach (ArchiveFile file in changes)

@@ -90,8 +90,8 @@ internal sealed class BackupKeys
     public bool Has(string id) => Array.Exists(_secrets, secret => IdOf(secret) == id);
 
     /// <summary>Opens an encrypted file. Reading it throws <see cref="FormatException"/> unless the bytes are authentic.</summary>
-    /// <param name="file">The caller still owns it.</param>
-    /// <param name="id">A key that <see cref="Has"/> finds.</param>
+    /// <param name="file">The encrypted file. The caller still owns it.</param>
+    /// <param name="id">The key's id. <see cref="Has"/> must return true for it.</param>
     /// <exception cref="FormatException">The header or the last chunk is damaged.</exception>
     public IReadableFile Decrypt(IReadableFile file, string path, string id)
     {

@@ -2,7 +2,7 @@ namespace RaftStore.Backup;
 
 /// <summary>Estimates the wall-clock time of each change, for point-in-time restores. The store knows only a change's cluster time, which stands still while
 /// there is no leader.</summary>
-/// <remarks>Within a term, cluster time differs from the wall clock by a constant offset. A sample sees an entry some time after the entry was made, so the
+/// <remarks>Within a term, cluster time differs from the wall clock by a constant offset. An entry is always observed after some delay, so the
 /// smallest observed offset is the best estimate. Estimated times are slightly late, so a restore may omit a change made just before the requested time.
 /// Thread-safe.</remarks>
 public sealed class RevisionClock
@@ -10,8 +10,8 @@ public sealed class RevisionClock
     /// <summary>If the offset grows by more than this within a term, the wall clock was set forward, and a new offset is recorded.</summary>
     private const long MaxDelayMs = 1000;
 
-    /// <summary>The number of offsets to keep. Older changes use the oldest remaining offset, so their estimated times are late by the duration of the
-    /// intervening elections.</summary>
+    /// <summary>The number of offsets to keep. Older changes use the oldest remaining offset, so their estimated times are too late by the time spent in
+    /// elections in between.</summary>
     private const int MaxPeriods = 64;
 
     private readonly Lock _gate = new();

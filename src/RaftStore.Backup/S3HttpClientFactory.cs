@@ -7,7 +7,7 @@ namespace RaftStore.Backup;
 /// connections, and could deadlock if the same thread has to receive the rest of the response.</remarks>
 internal sealed class S3HttpClientFactory : HttpClientFactory
 {
-    /// <summary>The longest response that is not an object. A listing of 1,000 files has less than 1 MiB.</summary>
+    /// <summary>The size limit of buffered responses; downloads are not buffered. A listing of 1,000 files has less than 1 MiB.</summary>
     private const int MaxResponseBytes = 4 << 20;
 
     public override HttpClient CreateHttpClient(IClientConfig clientConfig) =>
@@ -19,7 +19,7 @@ internal sealed class S3HttpClientFactory : HttpClientFactory
         {
             HttpResponseMessage response = await base.SendAsync(request, cancellationToken);
 
-            // The SDK does not read an object's bytes. The response to HEAD has only the object's length.
+            // Buffer only the responses that the SDK parses. It does not parse downloads, and a response to HEAD has no body.
             if (request.Method != HttpMethod.Head && !(request.Headers.Contains("Range") && response.IsSuccessStatusCode))
             {
                 await response.Content.LoadIntoBufferAsync(MaxResponseBytes, cancellationToken);

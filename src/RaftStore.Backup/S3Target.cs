@@ -12,7 +12,7 @@ namespace RaftStore.Backup;
 /// <param name="cancellation">Cancels all requests.</param>
 internal sealed class S3Target(string bucket, string prefix, Uri? endpoint, CancellationToken cancellation) : BackupTarget
 {
-    /// <summary>The size of an upload's first parts, and so the memory of an upload. S3 needs at least 5 MiB.</summary>
+    /// <summary>The initial part size. An upload buffers one part in memory. S3 needs at least 5 MiB.</summary>
     private const int PartBytes = 8 << 20;
 
     /// <summary>The part size doubles after this many parts, so that S3's limit of 10,000 parts allows nearly 500 GiB.</summary>

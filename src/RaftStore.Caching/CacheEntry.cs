@@ -4,7 +4,7 @@ using Microsoft.Extensions.Caching.Distributed;
 
 namespace RaftStore.Caching;
 
-/// <summary>An entry as it is stored. It carries its expiration, because the store's TTL is at least a second and may end late.</summary>
+/// <summary>An entry as it is stored. It includes its own expiration time, because the store's TTL is at least a second and may end late.</summary>
 /// <param name="Writer">The random id of the cache instance that wrote the entry.</param>
 /// <remarks><code>
 ///  0  u8   the format, 1
@@ -52,7 +52,7 @@ internal readonly record struct Expiration(long AbsoluteTicks, long SlidingTicks
     /// <summary>A lifetime of more than 100 years counts as unlimited. This avoids overflows, and the store's limit of 285 years.</summary>
     private const long MaxLifetimeTicks = 100 * 365 * TimeSpan.TicksPerDay;
 
-    /// <summary>A key's TTL exceeds the entry's lifetime by this much. So it is never below the store's minimum, and a late read can still renew it.</summary>
+    /// <summary>A key's TTL is its entry's lifetime plus this margin, so the TTL meets the store's minimum and a last-moment read can renew it.</summary>
     private const long TtlMarginTicks = TimeSpan.TicksPerSecond;
 
     public bool IsSliding => SlidingTicks > 0;
@@ -67,12 +67,12 @@ internal readonly record struct Expiration(long AbsoluteTicks, long SlidingTicks
             throw new ArgumentOutOfRangeException(nameof(options), options.AbsoluteExpiration, "AbsoluteExpiration must be in the future.");
         }
 
-        // A sliding expiration that is no shorter than the absolute one has no effect. Leaving it out makes reads cheaper.
+        // A sliding expiration matters only if it is shorter than the absolute one. Otherwise drop it, to make reads cheaper.
         long sliding = options.SlidingExpiration?.Ticks ?? 0;
         return new Expiration(lifetime > MaxLifetimeTicks ? long.MaxValue : nowTicks + lifetime, sliding < Math.Min(lifetime, MaxLifetimeTicks) ? sliding : 0);
     }
 
-    /// <summary>The TTL for keys that are written now; null for none. It only frees their space.</summary>
+    /// <summary>The TTL for the entry's keys; null for none. The TTL only reclaims space, because readers enforce the expiration.</summary>
     public TimeSpan? Ttl(long nowTicks) => IsSliding ? TimeSpan.FromTicks(SlidingTicks + TtlMarginTicks)
         : AbsoluteTicks == long.MaxValue ? null : TimeSpan.FromTicks(AbsoluteTicks - nowTicks + TtlMarginTicks);
 }

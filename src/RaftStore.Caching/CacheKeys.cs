@@ -13,7 +13,7 @@ namespace RaftStore.Caching;
 /// </code></remarks>
 internal sealed class CacheKeys(string prefix)
 {
-    /// <summary>Twice HybridCache's default limit. A character takes up to 9 bytes of the server's request line of 32 KiB.</summary>
+    /// <summary>Twice HybridCache's default limit. At up to 9 bytes per encoded character, such a key fits in the server's 32 KiB request line.</summary>
     public const int MaxPlainChars = 2048;
 
     private readonly string _plainPrefix = prefix + "e/";

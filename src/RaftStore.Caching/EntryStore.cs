@@ -4,8 +4,8 @@ using RaftStore.Client;
 namespace RaftStore.Caching;
 
 /// <summary>Reads and writes entries in the store, and enforces their expiration by the reader's clock. Thread-safe.</summary>
-/// <remarks>A sliding entry has a second key with its deadline. So an access neither rewrites the value nor looks like a change to a watch. Each key has a
-/// TTL, whose lease the store removes when the key is overwritten or deleted.</remarks>
+/// <remarks>A sliding entry keeps its deadline in a second key, so a read neither rewrites the value nor triggers a watch. Each key has a TTL. The store
+/// removes the TTL's lease when the key is overwritten or deleted.</remarks>
 internal sealed class EntryStore(IRaftStoreClient client, CacheKeys keys, TimeProvider clock)
 {
     public long NowTicks => clock.GetUtcNow().UtcTicks;
@@ -32,7 +32,7 @@ internal sealed class EntryStore(IRaftStoreClient client, CacheKeys keys, TimePr
         return (expiration.IsSliding ? txn.Put(deadlineKey, Sortable(nowTicks + expiration.SlidingTicks), ttl) : txn.Delete(deadlineKey)).CommitAsync();
     }
 
-    /// <param name="mustNotify">Whether watches must see a change even if there is no entry. An empty value, which readers ignore, gives them one.</param>
+    /// <param name="mustNotify">Whether to notify watches even if the entry does not exist. This writes an empty value, which readers ignore.</param>
     public async Task DeleteAsync(string entryKey, bool mustNotify)
     {
         TxnResult result = await client.Txn().Delete(entryKey).Delete(keys.Deadline(entryKey)).CommitAsync().ConfigureAwait(false);
@@ -72,7 +72,7 @@ internal sealed class EntryStore(IRaftStoreClient client, CacheKeys keys, TimePr
             return stored;
         }
 
-        // A newer entry was written during this read, and another reader may have moved the deadline even further. Neither needs to slide.
+        // Still a hit if the entry was replaced during this read, or if another reader has already extended the deadline.
         StoreEntry? current = result.Operations[0].Entry;
         return current?.ModRevision != stored.ModRevision || result.Operations[1].Entry?.Value > now ? current : null;
     }

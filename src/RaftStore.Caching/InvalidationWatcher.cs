@@ -3,11 +3,11 @@ using RaftStore.Client;
 namespace RaftStore.Caching;
 
 /// <summary>Watches the cache's keys in the store, and invalidates the local copies of those that change. It never writes to the store.</summary>
-/// <remarks>Entries are watched without their values, so this instance's own writes evict its copies too. That costs one read, and also removes an old
-/// value that a concurrent read saved. Tags are watched with their values, because repeating an own removal later would hide newer entries.</remarks>
+/// <remarks>The watch on entries omits values, so this instance's own writes also evict its copies. This costs one read, but clears any stale copy from a
+/// concurrent read. The watch on tags includes values, to skip this instance's own removals: replaying them would hide newer entries.</remarks>
 internal sealed class InvalidationWatcher(RaftStoreCache cache, LocalCopies copies, CancellationToken stopping)
 {
-    /// <summary>The client handles outages. What is left, such as a missing permission, needs an operator.</summary>
+    /// <summary>The delay after a watch fails. The client retries outages itself, so such errors (a missing permission, say) need an operator.</summary>
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(2);
 
     /// <summary>Runs until it is stopped or the client is disposed of. Never throws.</summary>
@@ -25,7 +25,7 @@ internal sealed class InvalidationWatcher(RaftStoreCache cache, LocalCopies copi
             {
                 if (hasGap)
                 {
-                    // Any copy may be stale. Reading it again also catches a missed tag removal, because each read checks the value's tags.
+                    // Changes may have been missed, so evict all copies. This also covers missed tag removals, because each read from the store checks tags.
                     revision = await cache.Client.GetRevisionAsync(stopping).ConfigureAwait(false);
                     await copies.InvalidateAllAsync().ConfigureAwait(false);
                     hasGap = false;

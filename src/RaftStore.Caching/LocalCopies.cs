@@ -4,8 +4,8 @@ using Microsoft.Extensions.Caching.Memory;
 namespace RaftStore.Caching;
 
 /// <summary>Invalidates the copies that a HybridCache keeps in memory, without changing the store. Thread-safe.</summary>
-/// <remarks>A call can read an old value, and save its copy only after the key was invalidated. So each invalidation raises the key's version, and a call
-/// evicts its copy if the version changed meanwhile.</remarks>
+/// <remarks>A call may read a value just before an invalidation, and cache it just after. To detect this race, each invalidation raises the key's version, and
+/// a call evicts its copy if the version changed meanwhile.</remarks>
 internal sealed class LocalCopies(HybridCache hybrid, IMemoryCache memory, RaftStoreCache cache)
 {
     // Keys share these counters. A collision only costs another read.
@@ -14,10 +14,10 @@ internal sealed class LocalCopies(HybridCache hybrid, IMemoryCache memory, RaftS
     public long VersionOf(string key) => Volatile.Read(ref Version(key));
 
     /// <summary>Call this after a call that may have saved a copy, with the version from before the call.</summary>
-    /// <param name="hasFailed">Whether the call threw. Callers that joined it later may still save the copy, so they must see a new version too.</param>
+    /// <param name="hasFailed">Whether the call threw. Concurrent callers that share its read may still cache the value, so the version is raised.</param>
     public void EvictIfChanged(string key, long version, bool hasFailed)
     {
-        // A watch cannot name a key that is stored under its hash, so such a key keeps no copy.
+        // A long key is stored under its hash, so a watch event cannot identify it. Always evict its copy.
         if (key is null || (VersionOf(key) == version && key.Length <= CacheKeys.MaxPlainChars))
         {
             return;
@@ -37,7 +37,7 @@ internal sealed class LocalCopies(HybridCache hybrid, IMemoryCache memory, RaftS
         memory.Remove(key);
     }
 
-    /// <summary>Makes this instance ignore all values with the tag that were created until now, also those in the store.</summary>
+    /// <summary>Makes this instance ignore all existing values that have the tag, both in memory and in the store.</summary>
     public async Task InvalidateTagAsync(string tag)
     {
         cache.IsReplaying.Value = true; // Ends with this method.
@@ -57,7 +57,7 @@ internal sealed class LocalCopies(HybridCache hybrid, IMemoryCache memory, RaftS
             return;
         }
 
-        // The application shares this memory cache. HybridCache's entries are those whose type it defines.
+        // The application shares this memory cache. Remove only the entries whose type is from HybridCache's assembly.
         foreach (object key in listable.Keys)
         {
             if (memory.TryGetValue(key, out object? value) && value?.GetType().Assembly == hybrid.GetType().Assembly)

@@ -33,10 +33,10 @@ internal sealed class RaftStoreCache : IBufferDistributedCache
     /// <summary>Marks the entries that this instance writes.</summary>
     public long WriterId { get; } = Random.Shared.NextInt64();
 
-    /// <summary>Whether removing a missing entry notifies the other instances, which may still have a local copy.</summary>
+    /// <summary>Whether to notify other instances of a removal even if the store has no such entry. They may still have a local copy.</summary>
     public bool NotifiesEveryRemoval { get; set; }
 
-    /// <summary>True while this flow repeats another instance's change in the local HybridCache. Writing it again would start an endless loop.</summary>
+    /// <summary>True while another instance's change is replayed in the local HybridCache. Writing it back to the store would loop forever.</summary>
     public AsyncLocal<bool> IsReplaying { get; } = new();
 
     public byte[]? Get(string key) => GetAsync(key).GetAwaiter().GetResult();
@@ -89,7 +89,7 @@ internal sealed class RaftStoreCache : IBufferDistributedCache
     {
         string entryKey = Keys.Entry(key);
 
-        // HybridCache writes in the background, so nobody else waits for that write.
+        // Wait for queued writes first. HybridCache writes in the background, so its caller cannot await them.
         await _writes.DrainAsync(entryKey, token).ConfigureAwait(false);
         try
         {
@@ -102,7 +102,7 @@ internal sealed class RaftStoreCache : IBufferDistributedCache
         }
     }
 
-    /// <summary>HybridCache checks tags too, but it reads each tag only once, and does not wait for its read of the wildcard.</summary>
+    /// <summary>Checks the entry's tags in the store. HybridCache's own check reads each tag only once, and does not wait for the wildcard tag.</summary>
     private async Task<bool> IsRemovedByTagAsync(string key, CacheEntry entry, CancellationToken token)
     {
         if (HybridPayload.Parse(key, entry.Value) is not { } payload)
@@ -137,7 +137,7 @@ internal sealed class RaftStoreCache : IBufferDistributedCache
         Expiration expiration = Expiration.Of(options, nowTicks);
         byte[] entry = CacheEntry.Encode(WriterId, expiration, value);
 
-        // GetOrCreateAsync returns before it calls this method, so its caller's next write can get here first. The payload's time gives the true order.
+        // GetOrCreateAsync writes in the background, so its caller's next write may arrive first. The payload's creation time restores the order.
         long? beganTicks = mayBeHybrid ? HybridPayload.Parse(key, entry.AsMemory(CacheEntry.HeaderBytes))?.CreatedTicks : null;
         await EnqueueAsync("set", entryKey, () => _store.WriteAsync(entryKey, entry, expiration, nowTicks), beganTicks, token).ConfigureAwait(false);
     }

@@ -3,23 +3,23 @@ using System.Diagnostics.CodeAnalysis;
 namespace RaftStore.Caching;
 
 /// <summary>Sends the writes of each key one at a time, in order. Writes of different keys run in parallel. Thread-safe.</summary>
-/// <remarks>Every write replaces the whole entry, so a newer write also replaces one that is still waiting, and both callers get its result. A key
-/// therefore has at most two writes, and no caller waits longer than two of the client's timeouts.</remarks>
+/// <remarks>Every write replaces the whole entry, so a new write supersedes a queued one, and both callers get the new write's result. A key thus has at most
+/// one running and one queued write, and a caller waits at most twice the client's timeout.</remarks>
 [SuppressMessage("Usage", "VSTHRD003", Justification = "The tasks run on the thread pool, and capture no synchronization context.")]
 internal sealed class WriteQueue(TimeProvider clock)
 {
-    /// <summary>A late write usually comes microseconds after the write that outdates it. This many keys cover a second at a high write rate.</summary>
+    /// <summary>The keys per generation: about a second of heavy writing. An outdated write usually arrives only microseconds late.</summary>
     private const int MaxRecentKeys = 10_000;
 
     private readonly object _gate = new();
     private readonly Dictionary<string, Write> _lastWrites = [];
 
-    // The time of each key's newest write, in two generations. When the current one is full, the previous one is dropped.
+    // The time of each key's newest write, in two generations. When the recent generation is full, it replaces the previous generation.
     private Dictionary<string, long> _recentTicks = [];
     private Dictionary<string, long> _previousTicks = [];
 
     /// <summary>Queues a write. It cannot be cancelled, because the next write could then overtake it.</summary>
-    /// <param name="beganTicks">When the operation behind the write began, in UTC ticks; null for now. The write is skipped if a newer one was queued.</param>
+    /// <param name="beganTicks">When the caller's operation began, in UTC ticks; null means now. The write is skipped if a newer write was queued.</param>
     public Task EnqueueAsync(string key, Func<Task> send, long? beganTicks)
     {
         Write? previous;

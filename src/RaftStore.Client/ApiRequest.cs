@@ -18,13 +18,13 @@ internal sealed record ApiRequest
     /// <summary>The request's name in traces, metrics and logs.</summary>
     public string Operation { get; init; } = Admin;
 
-    /// <summary>Whether the request may change the store. Such a request is retried only if that cannot apply it twice.</summary>
+    /// <summary>Whether the request may change the store. A write is retried only if it cannot be applied twice.</summary>
     public bool IsWrite { get; init; }
 
     /// <summary>Whether the request needs a node that has a leader. It goes to the leader first.</summary>
     public bool PrefersLeader { get; init; }
 
-    /// <summary>Whether the request reads keys. It then goes to the client's own zone first, even if it <see cref="PrefersLeader"/>.</summary>
+    /// <summary>Whether the request reads keys. Such a request goes to the client's own zone first, even if <see cref="PrefersLeader"/> is set.</summary>
     public bool IsKeyRead { get; init; }
 
     /// <summary>Whether the write is numbered in the client's session, unless it has an <see cref="IdempotencyKey"/>.</summary>
@@ -48,7 +48,7 @@ internal sealed record ApiRequest
     /// <summary>A lower limit than <see cref="RaftStoreClientOptions.MaxResponseBytes"/>.</summary>
     public int MaxResponseBytes { get; init; } = int.MaxValue;
 
-    /// <summary>The body. A write always has one, even if empty.</summary>
+    /// <summary>The body. A write is always sent with content, even if the body is empty.</summary>
     public ReadOnlyMemory<byte> Body { get; init; }
 
     /// <summary>The value of the Content-Type header; null to omit the header.</summary>
@@ -72,7 +72,7 @@ internal sealed record ApiRequest
     /// <summary>Whether the request shares an HTTP/2 connection. Never set for a write: see <see cref="SendTrackingContent"/>.</summary>
     public bool IsMultiplexed { get; init; }
 
-    /// <summary>Whether the client sends the request for its own purposes. It then has no span.</summary>
+    /// <summary>Whether the request is internal to the client. Internal requests are not traced.</summary>
     public bool IsBackground { get; init; }
 
     /// <summary>Whether the request keeps running while the client is being disposed of, so that no lock or session is left behind.</summary>
@@ -81,7 +81,7 @@ internal sealed record ApiRequest
     /// <summary>Whether the request is sent without credentials.</summary>
     public bool IsAnonymous { get; init; }
 
-    /// <summary>Whether the request stays open although nothing is wrong.</summary>
+    /// <summary>Whether the request is expected to stay open, like a watch or a lock wait.</summary>
     public bool IsLongRunning => Wait > TimeSpan.Zero || Stream == StreamKind.Watch;
 
     /// <summary>A read. Unless it is stale, it goes to the leader first.</summary>

@@ -36,7 +36,7 @@ internal sealed class ApiResponse(Call call, NodeEndpoint node, HttpResponseMess
     /// <summary>Whether a proxy reports that it cannot reach its node.</summary>
     public bool IsFromFailedProxy => Status is 502 or 503 or 504 && Problem.Type is null && Header("RaftStore-Node") is null;
 
-    /// <summary>Whether the state machine produced this response. Under an idempotency key, it is then the result of every earlier attempt too.</summary>
+    /// <summary>Whether the state machine produced this response. With an idempotency key, such a response also covers all earlier attempts.</summary>
     public bool IsConclusive => IsSuccess || (Status is 404 or 409 or 410 or 412 && Problem.Type is not null && Code != RaftStoreErrorCode.SessionExpired);
 
     /// <summary>The id of the responding node's cluster; null if the node has no cluster id yet.</summary>
@@ -57,13 +57,13 @@ internal sealed class ApiResponse(Call call, NodeEndpoint node, HttpResponseMess
         _ when Code == RaftStoreErrorCode.ResultForgotten => WriteOutcome.Applied,
         "not-applied" => WriteOutcome.NotApplied,
 
-        // The server refused this attempt, and says "unknown" only because there may have been earlier ones. The client tracks those itself.
+        // The server refused this attempt. Its "unknown" refers only to possible earlier attempts, which the client tracks itself.
         "unknown" when call.OwnsKey && ((Status is 429 or 503 or 507 && !IsProxied) || Code == RaftStoreErrorCode.SessionExpired) => WriteOutcome.NotApplied,
         "unknown" => WriteOutcome.Unknown,
         _ => Status is >= 300 and < 500 ? WriteOutcome.NotApplied : WriteOutcome.Unknown,
     };
 
-    /// <summary>Whether an HTTP proxy has added its name. It may have sent the request to another node first, as nginx does.</summary>
+    /// <summary>Whether the response passed through an HTTP proxy. A proxy such as nginx may have tried another node first.</summary>
     private bool IsProxied => (Header("Server") ?? Header("Via")) is not null;
 
     public string? Header(string name) => message.Headers.NonValidated.TryGetValues(name, out HeaderStringValues values) ? values.ToString() : null;
@@ -114,7 +114,7 @@ internal sealed class ApiResponse(Call call, NodeEndpoint node, HttpResponseMess
         Attempts = call.Attempts,
     };
 
-    /// <summary>The exception for this error response. A refusal says nothing about earlier attempts, unless it is conclusive.</summary>
+    /// <summary>Creates the exception for this error. An earlier attempt's unknown outcome takes precedence, unless this response is conclusive.</summary>
     public RaftStoreException ToException() => new(
         ErrorCodes.Of(Status, Problem.Type), call.Outcome == WriteOutcome.Unknown && !IsConclusive ? WriteOutcome.Unknown : Outcome,
         OtherCluster ?? RaftStoreException.Describe(Status, Problem.Title, Problem.Detail, Endpoint))

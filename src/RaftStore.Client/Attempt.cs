@@ -1,7 +1,7 @@
 namespace RaftStore.Client;
 
 /// <summary>One attempt of a call, or one wait between its attempts. Its token is cancelled by the caller, or by the <see cref="AttemptMonitor"/>.</summary>
-/// <remarks>Whoever begins an attempt calls <see cref="End"/>. The source has no timer, so it needs no disposal.</remarks>
+/// <remarks>The code that begins an attempt must call <see cref="End"/>. This token source has no timer, so it needs no disposal.</remarks>
 internal sealed class Attempt : CancellationTokenSource
 {
     private readonly AttemptMonitor _monitor;
@@ -16,7 +16,7 @@ internal sealed class Attempt : CancellationTokenSource
 
     public Call Call { get; }
 
-    /// <summary>The node whose health matters to this attempt; null for a wait, a probe or a request about one node.</summary>
+    /// <summary>The node to monitor during this attempt; null for a wait, a probe or a request that targets a specific node.</summary>
     public NodeEndpoint? Node { get; }
 
     public TimeSpan StartedAt { get; init; }

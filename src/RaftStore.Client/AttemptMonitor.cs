@@ -1,6 +1,6 @@
 namespace RaftStore.Client;
 
-/// <summary>Watches all running attempts with one timer. It ends attempts that time out, has the nodes probed while an attempt is stalled, and moves
+/// <summary>Watches all running attempts with one timer. It ends attempts that time out, triggers probes while an attempt is stalled, and moves
 /// repeatable attempts away from a node that has failed. A slow request on a healthy node is not duplicated.</summary>
 /// <remarks>Thread-safe. The timer stops while there is nothing to watch.</remarks>
 internal sealed class AttemptMonitor
@@ -8,13 +8,13 @@ internal sealed class AttemptMonitor
     /// <summary>The timer's period, and so the precision of timeouts.</summary>
     public static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>An attempt or probe counts as stalled after this long: many times a usual write, but far below an election timeout.</summary>
+    /// <summary>An attempt or probe counts as stalled after this time. It is far above normal write latency, and far below an election timeout.</summary>
     public static readonly TimeSpan StallTime = TimeSpan.FromMilliseconds(150);
 
     /// <summary>The timer's period while there are only streams and background probes.</summary>
     private static readonly TimeSpan IdleTick = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>How long the nodes are probed closely after a failure or a change of leader.</summary>
+    /// <summary>How long the nodes are probed more often after a failure or a change of leader.</summary>
     private static readonly TimeSpan SuspicionTime = TimeSpan.FromMilliseconds(500);
 
     private readonly HashSet<Attempt> _running = [];
@@ -41,7 +41,7 @@ internal sealed class AttemptMonitor
     /// <summary>Whether disposal has ended this call.</summary>
     public bool HasEnded(Call call) => _isClosing && (!call.Request.IsCleanup || Volatile.Read(ref _isClosed));
 
-    /// <summary>Begins an attempt. It is already cancelled if disposal has ended the call.</summary>
+    /// <summary>Begins an attempt. If the client's disposal has ended the call, the returned attempt is already cancelled.</summary>
     /// <param name="limit">When the attempt times out.</param>
     public Attempt Begin(Call call, NodeEndpoint? node, TimeSpan limit)
     {
@@ -68,7 +68,7 @@ internal sealed class AttemptMonitor
         }
     }
 
-    /// <summary>Has all nodes probed soon, even if no attempt lives long enough to stall.</summary>
+    /// <summary>Schedules probes of all nodes, without waiting for an attempt to stall.</summary>
     public void Suspect()
     {
         lock (_running)
@@ -79,7 +79,7 @@ internal sealed class AttemptMonitor
     }
 
     /// <summary>Cancels all running and later attempts.</summary>
-    /// <param name="includingCleanup">False to spare the requests that release locks and sessions.</param>
+    /// <param name="includingCleanup">Whether to also cancel the requests that release locks and sessions.</param>
     public void Close(bool includingCleanup)
     {
         lock (_running)
@@ -122,7 +122,7 @@ internal sealed class AttemptMonitor
         }
     }
 
-    /// <summary>Ends the attempts that have timed out or should move.</summary>
+    /// <summary>Cancels the attempts that have timed out or should move to another node.</summary>
     /// <param name="streaming">Receives the nodes that serve a stream or a lock wait.</param>
     /// <returns>Whether an attempt is stalled, or something has just failed.</returns>
     private bool Inspect(TimeSpan now, HashSet<NodeEndpoint> streaming)

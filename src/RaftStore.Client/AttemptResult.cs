@@ -55,7 +55,7 @@ internal readonly struct AttemptResult
     }
 
     /// <summary>Whether an error came before there was a connection.</summary>
-    /// <param name="isCancelled">Whether the attempt was cancelled. If not, a cancellation is the handler's connect timeout.</param>
+    /// <param name="isCancelled">Whether the attempt was cancelled. If false, an OperationCanceledException means that connecting timed out.</param>
     public static bool NeverConnected(Exception? error, bool isCancelled) => error is OperationCanceledException ? !isCancelled
         : (error as HttpRequestException)?.HttpRequestError
             is HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError or HttpRequestError.SecureConnectionError;

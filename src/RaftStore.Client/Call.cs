@@ -17,7 +17,7 @@ internal sealed class Call(ApiRequest request, TimeSpan deadline, CancellationTo
     /// <summary>Null until an attempt has failed.</summary>
     public FailedAttempts? Failures { get; set; }
 
-    /// <summary>The call's credentials. They stay the same while the outcome is unknown, because the server remembers results per account.</summary>
+    /// <summary>The call's credentials. They must not change while a write's outcome is unknown, because the server deduplicates writes per account.</summary>
     public Task<RaftStoreCredentials?>? Credentials { get; set; }
 
     /// <summary>The value of the Authorization header; null for none.</summary>
@@ -29,7 +29,7 @@ internal sealed class Call(ApiRequest request, TimeSpan deadline, CancellationTo
     /// <summary>The write's place in a session; null if it has none.</summary>
     public SessionWrite? SessionWrite { get; set; }
 
-    /// <summary>Whether the client made the idempotency key, so that no other call can have used it.</summary>
+    /// <summary>Whether the client generated the idempotency key. Such a key is unique to this call.</summary>
     public bool OwnsKey => IdempotencyKey is not null && request.IdempotencyKey is null;
 
     /// <summary>Whether a retry is unsafe after an attempt with an unknown outcome.</summary>

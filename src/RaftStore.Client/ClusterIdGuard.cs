@@ -114,8 +114,8 @@ internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transp
         return allowed;
     }
 
-    /// <summary>Throws if at least half of the endpoints neither respond nor appear in the member list. Such a mismatch suggests that the responding nodes
-    /// belong to the wrong cluster.</summary>
+    /// <summary>Throws if at least half of the endpoints are both unreachable and missing from the member list. The responding nodes then probably belong to
+    /// the wrong cluster.</summary>
     private async Task<AllowedRequests> CheckSilentEndpointsAsync(Uri[] silent, Uri[] responding, string id, string? authorization)
     {
         using CancellationTokenSource limit = new(context.Options.ConnectTimeout, context.Options.TimeProvider);

@@ -5,7 +5,7 @@ namespace RaftStore.Client;
 /// <summary>One HTTP handler, and the number of watches and lock waits that use it.</summary>
 internal sealed class ConnectionPool : IDisposable
 {
-    /// <summary>A node refuses long-running requests beyond 448 on one connection, before its limit of streams would make the handler open another.</summary>
+    /// <summary>A node refuses more than 448 long-running requests per connection, before the handler would open another. So stay below that.</summary>
     private const int MaxLongRunning = 256;
 
     private int _longRunning;
@@ -29,7 +29,7 @@ internal sealed class ConnectionPool : IDisposable
             KeepAlivePingDelay = TimeSpan.FromSeconds(1),
             KeepAlivePingTimeout = TimeSpan.FromSeconds(2),
 
-            // The handler's own spans would show keys and probes. HttpTransport sends the trace context instead.
+            // Disable the handler's spans, which would expose keys and trace every probe. HttpTransport sends the trace context itself.
             ActivityHeadersPropagator = null,
         };
         handler.SslOptions = options.Tls ?? handler.SslOptions;

@@ -64,7 +64,7 @@ internal static partial class ConnectionString
             string given = part.Groups["name"].Success ? part.Groups["name"].Value : number == 0 ? "Endpoints" : "";
             number++;
 
-            // What follows an unquoted secret may be the rest of that secret.
+            // Never print the part after an unquoted secret: if the secret contains a semicolon, that part belongs to it.
             string name = Array.Find(Names, known => known.Equals(given, StringComparison.OrdinalIgnoreCase)) ?? throw Invalid(
                 followsSecret ? $"has an unknown name in part {number}. If a password contains a semicolon, put it in quotes"
                 : given.Length == 0 ? $"has no Name= in part {number}" : $"has the unknown name '{given}'. Use {string.Join(", ", Names)}");

@@ -10,7 +10,7 @@ internal sealed class CredentialSource(RaftStoreClientOptions options)
     public bool CanRefresh => options.CredentialProvider is not null;
 
     /// <summary>Returns the credentials. All callers share one fetch.</summary>
-    /// <param name="refused">An earlier result that a node has refused; null for none.</param>
+    /// <param name="refused">Credentials that a node has refused, and that must be fetched again; null for none.</param>
     public Task<RaftStoreCredentials?> GetAsync(Task<RaftStoreCredentials?>? refused = null)
     {
         if (_current is { IsCompletedSuccessfully: true } known && known != refused)
@@ -33,7 +33,7 @@ internal sealed class CredentialSource(RaftStoreClientOptions options)
         }
         catch (Exception e)
         {
-            // The code is a transient one, so that a lock wait or a watch survives an outage of the provider.
+            // Use a transient error code, so that a lock wait or a watch survives an outage of the provider.
             throw new RaftStoreException(RaftStoreErrorCode.Unavailable, WriteOutcome.NotApplied, $"CredentialProvider failed: {e.Message}", e);
         }
     }

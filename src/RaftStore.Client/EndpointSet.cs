@@ -87,7 +87,7 @@ internal sealed class EndpointSet(ClientContext context)
         {
             node.HeardAt = context.Now;
 
-            // A response from a proxy or from the web server itself has no report.
+            // A response from a proxy or from Kestrel itself does not name the node, so keep the previous report.
             (string? Name, string? Leader, long Term) report = name is null ? node.Report : (name, leader, term);
             if (node is { IsReachable: true, HasResponded: true } && report == node.Report)
             {
@@ -138,7 +138,7 @@ internal sealed class EndpointSet(ClientContext context)
     }
 
     /// <summary>Replaces the advertised addresses. The user's endpoints always stay.</summary>
-    /// <returns>Whether an address is new.</returns>
+    /// <returns>True if an address was added.</returns>
     public bool SetAdvertised(IReadOnlyCollection<Uri> addresses)
     {
         lock (_gate)
@@ -161,7 +161,7 @@ internal sealed class EndpointSet(ClientContext context)
         }
     }
 
-    /// <summary>Derives everything from the reports of the reachable nodes. The leader of the highest term wins.</summary>
+    /// <summary>Recomputes the leader, the nodes' health and the connection state from the reachable nodes' reports. The highest term wins.</summary>
     private void Reassess()
     {
         NodeEndpoint[] reachable = [.. All.Where(node => node.IsReachable)];
@@ -172,7 +172,7 @@ internal sealed class EndpointSet(ClientContext context)
             node.IsHealthy = node.IsReachable && (leader is null || node.Report.Term == 0 || (node.Report.Leader is not null && node.Report.Term >= term));
         }
 
-        // A load balancer has the name of whichever node responded last, so prefer the advertised address, which comes later.
+        // A load balancer's endpoint takes the name of the last node that responded. So prefer advertised addresses, which are listed last.
         _leader = leader is null ? null : reachable.LastOrDefault(node => node.IsHealthy && node.Report.Name == leader);
         Nearby.Reassess(All);
         LeaderTerm = leader is null ? LeaderTerm : term;

@@ -1,13 +1,12 @@
 namespace RaftStore.Client;
 
-/// <summary>Combines concurrent linearizable gets. While a few are in flight, further gets queue up, and then share one read-only transaction. That is sent
-/// after each of them began, so each stays linearizable. No get waits for a timer. If a batch fails for any reason, its gets are sent one by one, so each
-/// has its own error.</summary>
+/// <summary>Combines concurrent linearizable gets. While a few are in flight, further gets queue up, and then share one read-only transaction. The transaction
+/// is sent after all its gets began, so they stay linearizable. No get waits for a timer. If a batch fails, its gets are retried separately.</summary>
 /// <remarks>Thread-safe.</remarks>
 /// <param name="send">Sends one get, with a time limit.</param>
 internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Func<StoreBytes, TimeSpan, CancellationToken, Task<StoreEntry?>> send)
 {
-    /// <summary>Up to this many concurrent gets are sent at once, one by one.</summary>
+    /// <summary>The number of requests in flight at which further gets are queued.</summary>
     private const int MaxInFlight = 2;
 
     /// <summary>The server's limit of operations in a transaction.</summary>
@@ -16,7 +15,7 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
     /// <summary>Longer keys and values gain nothing from sharing a request, and would delay the others.</summary>
     private const int MaxItemBytes = 8 << 10;
 
-    /// <summary>A longer response is abandoned, because long values are read faster one by one.</summary>
+    /// <summary>The size limit of a batch's response. Above it, the batch fails, because separate gets read large values faster.</summary>
     private const int MaxResponseBytes = 2 * MaxKeys * MaxItemBytes;
 
     /// <summary>How long gets are not combined after a long value or a failed batch.</summary>
@@ -68,7 +67,7 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
                 return null;
             }
 
-            // Nothing queues behind stalled requests.
+            // Bypass the queue if the key is unsuitable, the queue is full, batching is paused, or the requests in flight have stalled.
             if (key.Length is 0 or > MaxItemBytes || _queue.Count == MaxKeys || now < _pausedUntil || now - _sentAt > AttemptMonitor.StallTime)
             {
                 return null;
@@ -79,7 +78,7 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
         }
     }
 
-    /// <summary>Passes a slot to the queued gets, or frees it.</summary>
+    /// <summary>Hands a finished request's slot to the queued gets, or frees the slot if none are queued.</summary>
     /// <returns>The gets to send now; null if there are none.</returns>
     private List<Waiter>? Leave(bool pauses)
     {
@@ -117,7 +116,7 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
                 .WithJson(gets, ApiJson.Default.TransactionRequest);
             request = request with { IsBackground = true, IsKeyRead = true, MaxResponseBytes = MaxResponseBytes };
 
-            // Half of the time remains for sending the gets one by one.
+            // Use only half of the remaining time, so that the gets can still be sent separately if the batch fails.
             TimeSpan timeout = Left(batch[0].StartedAt) / 2;
             ApiResponse response = await runner.RunAsync(request, timeout, CancellationToken.None).ConfigureAwait(false);
             IReadOnlyList<OperationResponse> results = response.Read(ApiJson.Default.TransactionResponse).Responses;
@@ -135,7 +134,7 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
         }
     }
 
-    /// <summary>A queued get. Its task says whether <see cref="Entry"/> was read.</summary>
+    /// <summary>A queued get. Its task returns true if the batch succeeded and set <see cref="Entry"/>.</summary>
     private sealed class Waiter(StoreBytes key, TimeSpan startedAt) : TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously)
     {
         public StoreBytes Key => key;

@@ -1,14 +1,14 @@
 namespace RaftStore.Client;
 
-/// <summary>A lease that this process renews: a plain lease, or a claim on a lock. It can be lost only after <see cref="TryActivateAsync"/>. Before that,
-/// nobody relies on it, and only the server decides when it has ended.</summary>
+/// <summary>A lease that this process renews: a plain lease, or a claim on a lock. Local expiry applies only after <see cref="TryActivateAsync"/>. Until then,
+/// no caller relies on the lease, so only the server decides when it has ended.</summary>
 /// <remarks>Thread-safe. The TTL is counted from when a renewal was sent, because the server cannot have applied the renewal earlier.</remarks>
 internal sealed class HeldLease : ILeaseHandle, IAbandonable
 {
-    /// <summary>A lease is lost this fraction of its TTL before it could expire. The margin covers clock drift, and gives the holder time to stop.</summary>
+    /// <summary>The fraction of the TTL by which a lease is reported lost early. It covers clock drift, and gives the holder time to stop.</summary>
     private const double Margin = 0.05;
 
-    /// <summary>The time that a lease should have left at any moment: the longest election at the server's defaults, and the time to find its winner.</summary>
+    /// <summary>The remaining TTL that a lease needs to survive a failover: the longest election at default settings, plus finding the new leader.</summary>
     private static readonly TimeSpan FailoverTime = TimeSpan.FromSeconds(3);
 
     private static readonly TimeSpan MinInterval = TimeSpan.FromMilliseconds(100);
@@ -46,7 +46,7 @@ internal sealed class HeldLease : ILeaseHandle, IAbandonable
     {
         get
         {
-            // After a pause of this process, the caller may run before the keeper's thread does.
+            // After a pause of this process, the LeaseKeeper's thread may not have noticed the expiry yet.
             if (Remaining <= TimeSpan.Zero)
             {
                 Lose("it could not be renewed in time");
@@ -69,7 +69,7 @@ internal sealed class HeldLease : ILeaseHandle, IAbandonable
         }
     }
 
-    /// <summary>Makes the lease ready for its holder, with at least half of its TTL left. That may need a renewal.</summary>
+    /// <summary>Prepares the lease for its holder. Renews it first if less than half of its TTL is left.</summary>
     /// <returns>False if the lease has ended.</returns>
     public async ValueTask<bool> TryActivateAsync(CancellationToken caller)
     {
@@ -195,7 +195,7 @@ internal sealed class HeldLease : ILeaseHandle, IAbandonable
         }
         catch (Exception e)
         {
-            // A refusal is repeated too, because credentials and permissions may be mended in time.
+            // Retry even after a refusal, because the credentials or permissions may be fixed before the lease expires.
             pause = ClientContext.Min(ClientContext.Max(_ttl / 20, MinInterval), FailoverTime);
             ClientLog.BackgroundFailed(_context.Log, "keepalive", e);
         }

@@ -9,7 +9,7 @@ namespace RaftStore.Client;
 /// <remarks>Thread-safe. Short requests use HTTP/1.1, which costs less CPU time. Watches, lock waits and renewals share HTTP/2 connections.</remarks>
 internal sealed class HttpTransport : IDisposable
 {
-    /// <summary>More concurrent requests than this wait for a connection. Renewals and probes use other pools, so they never wait behind them.</summary>
+    /// <summary>Above this limit, short requests wait for a connection. Renewals and probes use other pools, so they are not delayed.</summary>
     private const int MaxConnectionsPerNode = 256;
 
     private static readonly UriCreationOptions AsWritten = new() { DangerousDisablePathAndQueryCanonicalization = true };
@@ -119,7 +119,7 @@ internal sealed class HttpTransport : IDisposable
         return bytes[..length];
     }
 
-    /// <summary>Tries HTTP/2 first. Without TLS there is no negotiation, so a failure of the first attempts means that a proxy needs HTTP/1.1.</summary>
+    /// <summary>Tries HTTP/2 first. Without TLS the protocol cannot be negotiated, so this falls back to HTTP/1.1 if HTTP/2 fails on a new endpoint.</summary>
     private async Task<HttpResponseMessage> SendMultiplexedAsync(NodeEndpoint node, Attempt attempt)
     {
         HttpMessageInvoker http = (attempt.Call.Request.IsLongRunning ? attempt.Pool = EnterPool() : _control).Http;
@@ -136,7 +136,7 @@ internal sealed class HttpTransport : IDisposable
             }
             catch (HttpRequestException e) when (node.SpeaksHttp2 != true && !AttemptResult.NeverConnected(e, isCancelled: false))
             {
-                // The node may also have died just now. HTTP/1.1 then fails too, and nothing is concluded.
+                // Try HTTP/1.1. If the real cause is a dead node, that fails too, and SpeaksHttp2 stays unchanged.
             }
         }
 

@@ -24,7 +24,7 @@ public interface ILeaseClient
     /// <returns>Null if it does not exist.</returns>
     Task<LeaseStatus?> GetAsync(long id, bool withKeys = false, CancellationToken cancellationToken = default);
 
-    /// <summary>Reads all leases, in the order of their ids. Locks, keys with a TTL and the sessions of clients have one each.</summary>
+    /// <summary>Reads all leases, in the order of their ids. This includes the leases of locks, client sessions and keys with a TTL.</summary>
     Task<IReadOnlyList<LeaseStatus>> ListAsync(CancellationToken cancellationToken = default);
 
     /// <summary>Ends a lease now, and deletes its keys in one revision.</summary>
@@ -32,7 +32,7 @@ public interface ILeaseClient
     Task<long?> RevokeAsync(long id, CancellationToken cancellationToken = default);
 }
 
-/// <summary>A lease that this process renews. Disposing of the handle revokes the lease; it can be repeated, and never throws.</summary>
+/// <summary>A lease that this process renews. Disposing of the handle revokes the lease. Disposal is idempotent, and never throws.</summary>
 public interface ILeaseHandle : IAsyncDisposable
 {
     /// <summary>The lease's id, for <see cref="PutOptions.Lease"/>.</summary>

@@ -14,7 +14,7 @@ public interface ILockClient
     Task<ILockHandle?> TryAcquireAsync(string name, TimeSpan wait, LockOptions? options = null, CancellationToken cancellationToken = default);
 }
 
-/// <summary>A lock that this process holds and renews. Disposing of the handle releases the lock; it can be repeated, and never throws.</summary>
+/// <summary>A lock that this process holds and renews. Disposing of the handle releases the lock. Disposal is idempotent, and never throws.</summary>
 public interface ILockHandle : IAsyncDisposable
 {
     /// <summary>The fencing token. Send it with every write that the lock protects. Without it, this process could still write after a long pause, when
@@ -24,8 +24,8 @@ public interface ILockHandle : IAsyncDisposable
     /// <summary>The id of the lock's lease. Keys written under it are deleted when the lock is released or expires.</summary>
     long Lease { get; }
 
-    /// <summary>Cancelled before anybody else can get the lock: shortly before it would expire, and when the handle or the client is disposed of. If somebody
-    /// revokes the lock's lease, the token is cancelled at the next renewal.</summary>
+    /// <summary>Cancelled shortly before the lock would expire, or when the handle or the client is disposed of. In both cases, nobody else can have the lock
+    /// yet. If somebody revokes the lock's lease, the token is cancelled only at the next renewal.</summary>
     CancellationToken Lost { get; }
 }
 

@@ -51,7 +51,7 @@ public interface IRaftStoreClient : IAsyncDisposable, IDisposable
 
     /// <summary>Returns every change to a range once and in order, until the caller stops. If a node fails, the watch continues on another node without
     /// missing a change. While no node responds, the watch waits (see <see cref="WatchOptions.MaxOutage"/>) and <see cref="StateChanged"/> is raised.</summary>
-    /// <remarks>The watch begins when this method is called, not when it is enumerated: it reports every later write of this client. To be sure of other
+    /// <remarks>The watch begins when this method is called, not when it is enumerated: it reports every later write of this client. To be sure of seeing other
     /// clients' writes too, list the range and set <see cref="WatchOptions.FromRevision"/>, or use <c>FollowAsync</c>.</remarks>
     /// <exception cref="RaftStoreException">The watch could not be started, or the next changes are <see cref="RaftStoreErrorCode.Compacted"/>.</exception>
     IAsyncEnumerable<WatchUpdate> WatchAsync(KeyRange range, WatchOptions? options = null, CancellationToken cancellationToken = default);

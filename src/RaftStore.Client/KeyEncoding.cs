@@ -61,7 +61,7 @@ internal static class KeyEncoding
         return true;
     }
 
-    /// <summary>Prefixes usually end in a slash. That is safe in a query, because proxies change segments only in a path.</summary>
+    /// <summary>Allows the trailing slash that most prefixes have. It is safe in a query, because proxies normalize only paths.</summary>
     private static bool IsPlainButForATrailingSlash(ReadOnlySpan<byte> bytes) =>
         bytes.Length > 1 && bytes[^1] == (byte)'/' && IsPlain(bytes[..^1]);
 

@@ -47,7 +47,7 @@ public readonly record struct KeyRange
     /// <summary>The part of the range that follows the given key, in the direction of the listing.</summary>
     internal KeyRange After(StoreBytes key, bool reverse) => reverse ? Between(Start, key) : Between(Successor(key), End);
 
-    /// <summary>This range, unless it holds every key.</summary>
+    /// <summary>Returns this range, or throws if it covers all keys.</summary>
     internal KeyRange ForDeletion(string parameter) =>
         IsEverything ? throw new ArgumentException("A range deletion needs a prefix, a start or an end.", parameter) : this;
 

@@ -2,12 +2,12 @@ using System.Runtime.CompilerServices;
 
 namespace RaftStore.Client;
 
-/// <summary>Runs the read-modify-write loops of one client. Its updates of one key take turns, so they conflict only with other clients. A conflict is
+/// <summary>Runs the read-modify-write loops of one client. Updates of the same key are queued, so they conflict only with other clients. A conflict is
 /// retried without backoff, because backoff would favor the client that has just won.</summary>
 /// <remarks>Thread-safe.</remarks>
 internal sealed class KeyUpdater
 {
-    /// <summary>After this long, an update goes ahead without its turn. Otherwise, during an outage, each would wait for all earlier ones to fail.</summary>
+    /// <summary>The longest time that an update stays queued. Without a limit, an update would wait for all earlier updates to fail during an outage.</summary>
     private static readonly TimeSpan MaxQueueTime = TimeSpan.FromSeconds(10);
 
     private static readonly ConditionalWeakTable<IRaftStoreClient, KeyUpdater> OfClient = [];

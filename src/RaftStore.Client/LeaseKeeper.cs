@@ -1,17 +1,17 @@
 namespace RaftStore.Client;
 
-/// <summary>Owns the leases and lock claims of one client, from the request that creates them to their release. While there are any, a dedicated thread
-/// tells their holders of a loss. A timer would fire late in a starved thread pool, which is just when renewals fail too.</summary>
+/// <summary>Owns the leases and lock claims of one client, from the request that creates them to their release. A dedicated thread notifies the holder when a
+/// lease is lost. A timer would fire late if the thread pool is starved, which is also when renewals fail.</summary>
 /// <remarks>Thread-safe.</remarks>
 internal sealed class LeaseKeeper(ClientContext context, RequestRunner runner)
 {
-    /// <summary>How long disposal waits for a release. This covers an election, in real time.</summary>
+    /// <summary>How long disposal waits for a release. It is long enough for an election, and is measured on the system clock.</summary>
     public static readonly TimeSpan ReleaseTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>How long a cancelled call waits for its lease to be revoked, before that continues in the background.</summary>
     private static readonly TimeSpan AbandonTimeout = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>The longest sleep of the thread. A lease that has just become active has more time left than this: 45 % of at least a second.</summary>
+    /// <summary>The thread's longest sleep. A newly activated lease has at least 450 ms left (45 % of the minimum TTL), so the thread wakes in time.</summary>
     private static readonly TimeSpan MaxSleep = TimeSpan.FromMilliseconds(250);
 
     private readonly HashSet<HeldLease> _leases = [];

@@ -1,7 +1,7 @@
 namespace RaftStore.Client;
 
-/// <summary>Acquires a lock in two steps. First it creates a detached claim, which holds the lock or a place in the queue. From then on the client knows the
-/// claim's lease: it renews the lease itself, and revokes it to leave. Then it waits with a read that any node can serve.</summary>
+/// <summary>Acquires a lock in two steps. First it creates a detached claim, which holds the lock or a place in the queue. The client renews the claim's lease,
+/// and revokes it to release the lock or leave the queue. Second, it waits for the lock with a read that any node can serve.</summary>
 internal sealed class LockClient(ClientContext context, RequestRunner runner, LeaseKeeper keeper) : ILockClient
 {
     /// <summary>How long one request waits for the lock. This is below the idle timeouts of common proxies.</summary>
@@ -22,7 +22,7 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
             {
                 (HeldLease? claim, long token) = await keeper.CreateAsync(request, options.Ttl, ReadClaim, cancellationToken).ConfigureAwait(false);
 
-                // This claim may still be being revoked when the next one is made, so the two must not share an owner.
+                // The next claim needs a new owner, because the revocation of this claim may still be in progress.
                 request = null;
                 if (claim is not null && await HoldAsync(name, claim, token, Left(), cancellationToken).ConfigureAwait(false) is { } held)
                 {
@@ -45,7 +45,7 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
         }
     }
 
-    /// <summary>The server gives all requests with one owner the same claim. So each claim has its own owner, and a retry finds that claim again.</summary>
+    /// <summary>Creates a request with a unique owner. The server identifies claims by owner, so a retry of the request finds the same claim.</summary>
     private static ApiRequest ClaimRequest(string name, TimeSpan wait, LockOptions options)
     {
         string owner = options.Owner is { } label ? $"{label} ({Guid.NewGuid():N})" : $"{Guid.NewGuid():N}";
@@ -64,8 +64,8 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
     private bool Outlasts(RaftStoreException error) =>
         error.IsTransient && (error.Code != RaftStoreErrorCode.Unreachable || context.Options.UnreachableRounds is null);
 
-    /// <summary>Waits until a claim holds its lock. Revokes the claim in every other case.</summary>
-    /// <returns>Null if the wait is over, or the claim has ended.</returns>
+    /// <summary>Waits until a claim holds its lock. Revokes the claim if the lock is not acquired.</summary>
+    /// <returns>Null if the wait timed out, or the claim has ended.</returns>
     private async Task<HeldLock?> HoldAsync(string name, HeldLease claim, long token, TimeSpan wait, CancellationToken caller)
     {
         HeldLock? held = null;
@@ -90,7 +90,7 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
         return held;
     }
 
-    /// <returns>The fencing token; 0 if the wait is over or cancelled, or the claim has ended.</returns>
+    /// <returns>The fencing token; 0 if the wait timed out or was cancelled, or the claim has ended.</returns>
     private async Task<long> WaitAsync(string name, HeldLease claim, TimeSpan wait, CancellationToken caller)
     {
         using CancellationTokenSource end = new(wait > RaftStoreClientOptions.MaxTime ? Timeout.InfiniteTimeSpan : wait, context.Options.TimeProvider);
@@ -101,7 +101,7 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
         {
             try
             {
-                // Some errors come at once, such as those of a credential provider.
+                // Pause after a failure, to avoid a busy loop: some errors, such as a credential provider's, are immediate.
                 await (hasFailed ? runner.PauseAsync(any.Token) : Task.CompletedTask).ConfigureAwait(false);
                 hasFailed = false;
                 if ((await runner.RunAsync(request, any.Token).ConfigureAwait(false)).Read(ApiJson.Default.LockInfo).Token is > 0 and var token)

@@ -6,10 +6,10 @@ internal sealed class MemberDiscovery : IDisposable
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(30);
 
-    /// <summary>The delay after a failure or an election, and the first delay while a member's address is unknown.</summary>
+    /// <summary>The delay before a refresh after a failure or an election. Also the initial backoff while a member's address is unknown.</summary>
     private static readonly TimeSpan SoonDelay = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>The client warns once if its zone still has no member when the delay has doubled to this value.</summary>
+    /// <summary>When the backoff reaches this value and the client's zone still has no member, the client logs one warning.</summary>
     private static readonly TimeSpan ZoneWarningDelay = 8 * SoonDelay;
 
     private readonly object _gate = new();
@@ -76,7 +76,7 @@ internal sealed class MemberDiscovery : IDisposable
                 .Where(address => RaftStoreClientOptions.IsEndpoint(address) && address!.Scheme == scheme).OfType<Uri>()];
             bool isComplete = cluster.Leader is not null && cluster.Members.All(member => !string.IsNullOrEmpty(member.Client));
 
-            // A node without a leader may know only some addresses, so nothing is forgotten then.
+            // A node without a leader may know only some addresses, so keep the old addresses if its list is incomplete.
             _runner.Advertise(isComplete ? addresses : [.. addresses.Union(_runner.Endpoints.All.Select(node => node.Address))], cluster.Members);
 
             // The members of a new cluster publish their zones just after the first election.

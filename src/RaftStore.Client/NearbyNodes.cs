@@ -1,11 +1,11 @@
 namespace RaftStore.Client;
 
-/// <summary>Chooses the nodes for reads of keys: the read replicas of the client's zone, then the voters of that zone. A client without a zone sends only its
-/// watches there, and only to read replicas without a zone.</summary>
+/// <summary>Chooses the nodes for reads of keys: the read replicas of the client's zone, then the voters of that zone. For a client without a zone, this
+/// applies only to watches, which go to read replicas that have no zone.</summary>
 /// <remarks><see cref="SetMembers"/> and <see cref="Reassess"/> are called by one thread at a time; the other methods are thread-safe.</remarks>
 internal sealed class NearbyNodes(ClientContext context)
 {
-    /// <summary>A watch moves to a nearer node only after both have been stable for this long. So a node that keeps failing or refusing costs little.</summary>
+    /// <summary>How long a watch and the set of nearby nodes must be stable before the watch moves. This limits moves to a flapping node.</summary>
     private static readonly TimeSpan ReturnDelay = TimeSpan.FromSeconds(5);
 
     private ClusterMember[] _members = [];
@@ -15,7 +15,7 @@ internal sealed class NearbyNodes(ClientContext context)
     private uint _turn;
 
     /// <summary>Takes the cluster's members. Ordinary learners are left out, because they are usually catching up.</summary>
-    /// <returns>Whether other members are nearby than before.</returns>
+    /// <returns>True if the set of nearby members has changed.</returns>
     public bool SetMembers(IEnumerable<ClusterMember> members)
     {
         string? zone = context.Options.Zone;
@@ -24,7 +24,7 @@ internal sealed class NearbyNodes(ClientContext context)
         return !_members.Select(member => member.Id).SequenceEqual(before.Select(member => member.Id));
     }
 
-    /// <summary>Finds the healthy endpoint of each nearby member, by the name in its responses. So any address of the member will do.</summary>
+    /// <summary>Finds a healthy endpoint for each nearby member. Endpoints are matched by the node name that they report, not by address.</summary>
     public void Reassess(NodeEndpoint[] all)
     {
         (NodeEndpoint[] replicas, NodeEndpoint[] voters) = (Find(member => member.ReadReplica == true), Find(member => member.ReadReplica != true));
@@ -33,18 +33,18 @@ internal sealed class NearbyNodes(ClientContext context)
             (_changedAt, _replicas, _voters) = (context.Now, replicas, voters);
         }
 
-        // A load balancer has the name of whichever node responded last, so prefer the advertised address, which comes later.
+        // A load balancer's endpoint takes the name of the last node that responded. So prefer advertised addresses, which are listed last.
         NodeEndpoint[] Find(Func<ClusterMember, bool> isWanted) =>
             [.. _members.Where(isWanted).Select(member => all.LastOrDefault(node => node.IsHealthy && node.Report.Name == member.Name)).OfType<NodeEndpoint>()];
     }
 
-    /// <summary>The nearby node whose turn it is; null if there is none for this request.</summary>
+    /// <summary>Returns the next nearby node in round-robin order; null if there is none for this request.</summary>
     /// <param name="avoided">A node that has just failed this request; null for none.</param>
     public NodeEndpoint? Take(ApiRequest request, NodeEndpoint? avoided) =>
         request.IsKeyRead && (context.Options.Zone is not null || request.Stream == StreamKind.Watch)
             ? Take(_replicas, avoided) ?? Take(_voters, avoided) : null;
 
-    /// <summary>Whether a watch that began on this node at that time should move to a nearer node.</summary>
+    /// <summary>Whether a watch should move from its current node to a nearer node.</summary>
     public bool HasBetter(NodeEndpoint node, TimeSpan startedAt)
     {
         NodeEndpoint[] best = _replicas is { Length: > 0 } replicas ? replicas : _voters;

@@ -1,7 +1,7 @@
 namespace RaftStore.Client;
 
-/// <summary>One address, and what the client knows about the node behind it. The knowledge only steers requests: an error costs time, but never causes a
-/// wrong response. So any thread may read these properties without a lock.</summary>
+/// <summary>One address, and what the client knows about the node behind it. This state is only used for routing: a stale value may delay a request, but never
+/// causes a wrong response. So any thread may read these properties without a lock.</summary>
 /// <param name="isSeed">True if the user gave the address; false if a member advertised it.</param>
 internal sealed class NodeEndpoint(Uri address, bool isSeed)
 {
@@ -15,7 +15,7 @@ internal sealed class NodeEndpoint(Uri address, bool isSeed)
     /// <summary>Whether requests may be sent here. An advertised address must first respond to a probe.</summary>
     public bool IsVerified { get; set; } = isSeed;
 
-    /// <summary>The circuit breaker: false while it is open.</summary>
+    /// <summary>False while the node's circuit breaker is open.</summary>
     public bool IsReachable { get; set; } = isSeed;
 
     /// <summary>Whether the node is reachable, and not cut off from a leader that another node knows.</summary>
@@ -28,7 +28,7 @@ internal sealed class NodeEndpoint(Uri address, bool isSeed)
 
     public TimeSpan HeardAt { get; set; } = TimeSpan.FromTicks(-1);
 
-    /// <summary>Until this time the node is not a first choice, because a request timed out there.</summary>
+    /// <summary>After a request times out on this node, other nodes are preferred until this time.</summary>
     public TimeSpan AvoidedUntil { get; set; }
 
     /// <summary>Null until a multiplexed request has shown whether the address accepts HTTP/2.</summary>

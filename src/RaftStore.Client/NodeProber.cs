@@ -13,7 +13,7 @@ internal sealed class NodeProber(ClientContext context, EndpointSet endpoints, H
     /// <summary>The time between probes while requests are stalled.</summary>
     private static readonly TimeSpan UrgentInterval = TimeSpan.FromMilliseconds(200);
 
-    /// <summary>For this long, which covers an election, a missing leader is looked for at every tick.</summary>
+    /// <summary>How long to probe at every tick while no leader is known. It is long enough for an election.</summary>
     private static readonly TimeSpan ElectionTime = TimeSpan.FromSeconds(5);
 
     /// <summary>The time between probes of a node that has failed or serves a stream.</summary>
@@ -27,7 +27,7 @@ internal sealed class NodeProber(ClientContext context, EndpointSet endpoints, H
 
     /// <summary>Marks silent nodes, and starts the probes that are due.</summary>
     /// <param name="isStalled">Whether a request is stalled, or something has just failed.</param>
-    /// <param name="streaming">The nodes that serve a stream. Their failure would otherwise go unnoticed.</param>
+    /// <param name="streaming">The nodes that serve a stream. They are probed, because an idle stream does not reveal a failed node.</param>
     public ProbeNeed Run(TimeSpan now, bool isStalled, HashSet<NodeEndpoint> streaming)
     {
         NodeEndpoint[] nodes = endpoints.All;

@@ -9,8 +9,8 @@ public sealed class PutOptions
     /// <summary>Whether to return the replaced version.</summary>
     public bool WithPrevious { get; init; }
 
-    /// <summary>Makes your own retries safe, even from another process: for 10 minutes, a write with the same key returns the first result. A key has 1 to 64
-    /// visible ASCII characters. The client's retries within one call need no key.</summary>
+    /// <summary>Makes your own retries safe, even from another process: for 10 minutes, a write with the same idempotency key returns the first result. Use 1
+    /// to 64 visible ASCII characters. You need not set this for the client's automatic retries.</summary>
     public string? IdempotencyKey { get; init; }
 
     /// <summary>The lock that must still be held when the write is applied; null for none. Otherwise the write fails with
@@ -28,7 +28,7 @@ public sealed class PutOptions
 /// <summary>Options of a deletion.</summary>
 public sealed class DeleteOptions
 {
-    /// <summary>The condition under which the key is deleted. A range can have none.</summary>
+    /// <summary>The condition under which the key is deleted. A range deletion cannot have a condition.</summary>
     public WriteCondition Condition { get; init; }
 
     /// <inheritdoc cref="PutOptions.IdempotencyKey"/>

@@ -196,7 +196,7 @@ public sealed class RaftStoreClient : IRaftStoreClient
     /// <inheritdoc/>
     public async Task<long> GetRevisionAsync(CancellationToken cancellationToken = default)
     {
-        // This is the cheapest linearizable read that needs no permission. It is multiplexed, because every new watch sends it.
+        // This is the cheapest linearizable read that needs no permission. It shares an HTTP/2 connection, because every new watch sends it.
         ApiRequest request = ApiRequest.Read("/v1/leases?limit=1", "revision") with { IsMultiplexed = true };
         return (await _runner.RunAsync(request, cancellationToken).ConfigureAwait(false)).EnsureSuccess().Revision;
     }

@@ -17,7 +17,7 @@ public sealed class RaftStoreClientOptions
     public bool DiscoverMembers { get; set; } = true;
 
     /// <summary>The zone that this program runs in, as in the nodes' <c>--zone</c>; null for none. Gets, lists, counts and watches then go to the read replicas
-    /// of that zone, or else to its voters. They use other zones while none of these is healthy. Consistency is unchanged, and writes go to the
+    /// of that zone, or else to its voters. Other zones are used only if none of these nodes is healthy. Consistency is unchanged, and writes go to the
     /// leader.</summary>
     public string? Zone { get; set; }
 
@@ -49,13 +49,13 @@ public sealed class RaftStoreClientOptions
     /// client stays with that cluster.</summary>
     public string? ClusterId { get; set; }
 
-    /// <summary>True if the endpoints are guesses, some of which may not be nodes of the cluster. If false, requests fail while at least half of the endpoints
-    /// neither respond nor appear in the member list. This guards against using the wrong cluster.</summary>
+    /// <summary>True if some endpoints may not be nodes of the cluster. If false, requests fail while at least half of the endpoints are both unreachable and
+    /// missing from the member list. This check guards against using the wrong cluster.</summary>
     public bool EndpointsAreGuesses { get; set; }
 
     /// <summary>Whether writes are numbered in a server session, so that the client can repeat them and each takes effect once; true by default. If false,
-    /// a write that gets no response is not repeated, and fails with <see cref="WriteOutcome.Unknown"/>. The same holds after 256 writes to a store
-    /// that refuses a session because it is full.</summary>
+    /// a write that gets no response is not repeated, and fails with <see cref="WriteOutcome.Unknown"/>. If the store is too full to open a session, only the
+    /// first 256 writes can be repeated.</summary>
     public bool ExactlyOnce { get; set; } = true;
 
     /// <summary>Whether watches, lock waits and renewals share HTTP/2 connections; true by default. The client falls back to HTTP/1.1 for a proxy that

@@ -51,7 +51,7 @@ public enum RaftStoreErrorCode
     /// <summary>A lease with the chosen id exists.</summary>
     LeaseExists,
 
-    /// <summary>The condition of an administrative call did not hold. A write to keys returns a result instead.</summary>
+    /// <summary>The condition of an administrative call did not hold. A put or a deletion reports a failed condition in its result instead.</summary>
     ConditionFailed,
 
     /// <summary>The lock of the write's fence is no longer held with that token.</summary>

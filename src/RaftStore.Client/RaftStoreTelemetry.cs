@@ -27,10 +27,10 @@ public static class RaftStoreTelemetry
     internal static Counter<long> LeasesLost { get; } =
         Meter.CreateCounter<long>("raftstore.client.leases.lost", "{lease}", "Locks and leases that ended before they were released.");
 
-    /// <summary>Whether anybody listens to spans. Gets are then not combined, so that each is a span of its caller's trace.</summary>
+    /// <summary>Whether tracing is enabled. If so, gets are not batched, so that each get has a span in its caller's trace.</summary>
     internal static bool IsTraced => Source.HasListeners();
 
-    /// <summary>Starts a span; null without a listener. The client's own requests, such as renewals, have none.</summary>
+    /// <summary>Starts a span; null without a listener. The client's own requests, such as renewals, are not traced.</summary>
     internal static Activity? Start(ApiRequest request) => request.IsBackground ? null
         : Source.StartActivity(request.Operation, ActivityKind.Client)?.SetTag("db.system.name", "raftstore").SetTag(OperationTag, request.Operation);
 

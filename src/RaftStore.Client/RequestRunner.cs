@@ -11,7 +11,7 @@ internal sealed class RequestRunner : IAsyncDisposable
     /// <summary>An attempt gets an extra second for this many bytes of its body, so that a large value can cross a slow link.</summary>
     private const double BodyBytesPerSecond = 256 << 10;
 
-    /// <summary>How long the first call waits for the member list if there is only one endpoint, which may fail right after that call.</summary>
+    /// <summary>With only one endpoint, the first call waits this long for the member list, so that later calls can fail over.</summary>
     private static readonly TimeSpan DiscoveryWait = TimeSpan.FromMilliseconds(300);
 
     private readonly ClientContext _context;
@@ -56,7 +56,7 @@ internal sealed class RequestRunner : IAsyncDisposable
         _transport.Dispose();
     }
 
-    /// <summary>Replaces the advertised addresses and the members, and has the nodes probed if something is new.</summary>
+    /// <summary>Replaces the advertised addresses and the members, and triggers probes if there is a new address or the nearby members changed.</summary>
     public void Advertise(IReadOnlyCollection<Uri> addresses, IEnumerable<ClusterMember> members)
     {
         bool hasNewAddress = _context.Options.DiscoverMembers && Endpoints.SetAdvertised(addresses);
@@ -75,7 +75,7 @@ internal sealed class RequestRunner : IAsyncDisposable
         }
     }
 
-    /// <summary>Throws if a caller's token or the client's disposal has ended an operation that changed nothing.</summary>
+    /// <summary>Throws with the outcome "not applied" if the caller has cancelled or the client is being disposed of.</summary>
     public void ThrowIfInterrupted(CancellationToken caller)
     {
         if (caller.IsCancellationRequested || _monitor.IsClosing)
@@ -94,7 +94,7 @@ internal sealed class RequestRunner : IAsyncDisposable
     /// <exception cref="RaftStoreDisposedException">The client was disposed of.</exception>
     public ValueTask<ApiResponse> RunAsync(ApiRequest request, CancellationToken caller) => RunAsync(request, TimeSpan.MaxValue, caller);
 
-    /// <summary>Does the same, with a shorter limit than <see cref="RaftStoreClientOptions.Timeout"/>.</summary>
+    /// <summary>Runs a request like the other overload, but with a timeout that may be shorter than <see cref="RaftStoreClientOptions.Timeout"/>.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<ApiResponse> RunAsync(ApiRequest request, TimeSpan timeout, CancellationToken caller)
     {
@@ -150,14 +150,14 @@ internal sealed class RequestRunner : IAsyncDisposable
     private static Exception Interrupted(WriteOutcome outcome, CancellationToken caller) =>
         caller.IsCancellationRequested ? new RaftStoreCanceledException(outcome, caller) : new RaftStoreDisposedException(outcome);
 
-    /// <summary>Whether a retry is useless or unsafe. A node with a full disk returns 507 without looking for an earlier result, but another node may find
-    /// that result.</summary>
+    /// <summary>Whether a retry is useless or unsafe. A 507 is retried if the outcome is unknown: a node with a full disk does not look up an earlier attempt's
+    /// result, but another node may find it.</summary>
     private static bool IsFinal(Call call, ApiResponse response) => response.IsSuccess || (call.MustNotRepeat
         ? !((response.Status is 429 or 503 || response.IsOfAnotherCluster) && response.Problem.Outcome == "not-applied")
         : !(response.Status is 408 or 429 or (>= 500 and not 507) || response.IsOfAnotherCluster
             || (response.Status == 507 && call.Outcome == WriteOutcome.Unknown)));
 
-    /// <summary>Whether new credentials or a new session may cure a refusal. Both change the write's identity, so no earlier attempt may be in doubt.</summary>
+    /// <summary>Whether to retry with new credentials or a new session. Both defeat deduplication, so a write must be idempotent or not applied.</summary>
     private bool MayRenew(Call call, ApiResponse response, RetrySchedule? retries) => response.Code switch
     {
         RaftStoreErrorCode.Unauthenticated => _credentials.CanRefresh && !call.Request.IsAnonymous && retries?.HasRefreshedCredentials != true
@@ -174,7 +174,7 @@ internal sealed class RequestRunner : IAsyncDisposable
         }
     }
 
-    /// <summary>What a call must wait for. A login never waits, because the barrier may itself be waiting for credentials.</summary>
+    /// <summary>The task that a write must await before its first attempt. A login skips it, because that task may itself be waiting for credentials.</summary>
     private Task BarrierOf(Call call) => call is { Attempts: 0, Request: { IsWrite: true, IsAnonymous: false } } ? _writeBarrier : Task.CompletedTask;
 
     private bool NeedsKey(Call call) => call is { IdempotencyKey: null, Request: { IsWrite: true, UsesSession: true } } && _context.Options.ExactlyOnce;
@@ -211,7 +211,7 @@ internal sealed class RequestRunner : IAsyncDisposable
     {
         Task barrier = BarrierOf(call);
 
-        // The extra time lets a shared request that began with this call report its own error, which says more.
+        // Wait slightly past the deadline, so that a shared request with the same deadline can report its more specific error.
         Attempt wait = _monitor.Begin(call, node: null, call.Deadline + (NeedsKey(call) || !barrier.IsCompleted ? 2 * AttemptMonitor.Tick : TimeSpan.Zero));
         try
         {
@@ -247,7 +247,7 @@ internal sealed class RequestRunner : IAsyncDisposable
 
     private async Task StartDiscoveryAsync(Call call, CancellationToken cancellationToken)
     {
-        // A credential provider may log in through this client, and discovery would wait for that provider.
+        // A login must not start discovery: discovery needs credentials, and the credential provider may be waiting for this login.
         if (!_hasStartedDiscovery && !call.Request.IsAnonymous)
         {
             _hasStartedDiscovery = true;
@@ -270,7 +270,7 @@ internal sealed class RequestRunner : IAsyncDisposable
             }
             catch (RaftStoreException e) when (isShared && e.IsTransient && call.Deadline - _context.Now > _context.Options.Timeout / 8)
             {
-                // That request began earlier, so this call still has time for one of its own.
+                // Another call's request for a session failed. It began earlier, so this call still has time to try again.
             }
         }
     }
@@ -316,7 +316,7 @@ internal sealed class RequestRunner : IAsyncDisposable
     }
 
     /// <summary>Records a failed attempt, and waits until the next one may begin.</summary>
-    /// <returns>The next node; null for the first choice.</returns>
+    /// <returns>The next node; null to choose the node as for a first attempt.</returns>
     private async Task<NodeEndpoint?> RetryAsync(Attempt attempt, AttemptResult result, RetrySchedule retries)
     {
         Call call = attempt.Call;
@@ -340,7 +340,7 @@ internal sealed class RequestRunner : IAsyncDisposable
                 (call.SessionWrite, call.IdempotencyKey, retries.HasReplacedSession) = (null, null, true);
                 return null;
             case null when result.Error is InvalidDataException:
-                // Every node would send a response of that size.
+                // The response is too large, and would be just as large from any other node.
                 throw failures.GiveUp(call);
             case null when result.TimedOut && !attempt.IsMoved:
                 retries.Timeouts++;

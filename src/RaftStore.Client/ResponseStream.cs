@@ -23,7 +23,7 @@ internal sealed class ResponseStream(ClientContext context, Attempt attempt, Htt
         set => throw new NotSupportedException();
     }
 
-    /// <summary>Reads. The attempt's token includes the caller's, so <paramref name="cancellationToken"/> is not used.</summary>
+    /// <summary>Reads from the body. The attempt's token is linked to the caller's token, so <paramref name="cancellationToken"/> is not used.</summary>
     /// <exception cref="IOException">The stream is broken or cancelled.</exception>
     public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
     {

@@ -4,7 +4,7 @@ namespace RaftStore.Client;
 /// <remarks>Not thread-safe.</remarks>
 internal sealed class RetrySchedule(ClientContext context, EndpointSet endpoints, Call call)
 {
-    /// <summary>The maximum backoff, as a multiple of <see cref="RaftStoreClientOptions.RetryDelay"/>. A new leader is then found within 320 ms.</summary>
+    /// <summary>The maximum backoff, as a multiple of <see cref="RaftStoreClientOptions.RetryDelay"/>. By default, the maximum is 320 ms.</summary>
     private const int MaxRetryDelayGrowth = 8;
 
     private readonly Backoff _backoff = new(context.Options.RetryDelay, MaxRetryDelayGrowth);
@@ -22,7 +22,7 @@ internal sealed class RetrySchedule(ClientContext context, EndpointSet endpoints
     public bool HasReplacedSession { get; set; }
 
     /// <summary>Decides what follows a failed attempt.</summary>
-    /// <returns>The next node of this round. If that is null, a new round begins after the delay.</returns>
+    /// <returns>The next node of this round, or null if a new round begins after the delay.</returns>
     /// <exception cref="RaftStoreException">The call gives up.</exception>
     public (NodeEndpoint? Node, TimeSpan Delay) Next(FailedAttempts failures, bool isMoved)
     {
@@ -53,7 +53,7 @@ internal sealed class RetrySchedule(ClientContext context, EndpointSet endpoints
     {
         if (_round is null)
         {
-            // The round began with the node that has just failed.
+            // Count the node that has just failed as the first node of this round.
             _nodes = endpoints.All;
             _round = new RoundRobin(_nodes.Length, Math.Max(0, Array.IndexOf(_nodes, call.Node)));
             _round.Take(hinted: -1);

@@ -11,12 +11,12 @@ internal sealed class SessionSource(ClientContext context, RequestRunner runner)
     /// <summary>How long disposal waits for the session to end. A session that is left behind only costs a little memory, until it expires.</summary>
     private static readonly TimeSpan CloseTimeout = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>A session expires after 10 minutes without a write. It is given up earlier, because a write that loses its response in an expired session
-    /// cannot be repeated.</summary>
+    /// <summary>A session expires after 10 minutes without a write. The client replaces it earlier, because a write whose response is lost cannot be retried
+    /// once its session has expired.</summary>
     private static readonly TimeSpan MaxIdleTime = TimeSpan.FromMinutes(9);
 
-    /// <summary>How many writes get a random key while sessions are refused. The server keeps the result of each for 10 minutes, within the quota. Without a
-    /// limit, deletions would never free a full store, and would use up the server's capacity for keys.</summary>
+    /// <summary>How many writes get a random idempotency key while sessions are refused. Each result uses quota for 10 minutes. Without a limit, these results
+    /// would fill the space that deletions free, and exhaust the server's capacity for idempotency keys.</summary>
     private const int MaxSpareKeys = 256;
 
     private readonly object _gate = new();
@@ -29,7 +29,7 @@ internal sealed class SessionSource(ClientContext context, RequestRunner runner)
     public WriteSession? Current => _current is { } session && context.Now - session.RenewedAt < MaxIdleTime ? session : null;
 
     /// <summary>Returns the session. All callers share one request.</summary>
-    /// <param name="isShared">True if an earlier caller began the request, which may therefore time out before this caller's deadline.</param>
+    /// <param name="isShared">True if this call joined an earlier caller's request. That request may time out before this caller's deadline.</param>
     /// <returns>Null if the store is full, or the account has too many leases.</returns>
     public Task<WriteSession?> OpenAsync(out bool isShared)
     {
@@ -40,7 +40,7 @@ internal sealed class SessionSource(ClientContext context, RequestRunner runner)
         }
     }
 
-    /// <summary>An idempotency key for a write without a session; null if the write must do without one, and so cannot be repeated.</summary>
+    /// <summary>Returns a random idempotency key for a write without a session; null after the limit. A write without a key is not repeated.</summary>
     public string? TakeSpareKey() => Interlocked.Increment(ref _spareKeys) <= MaxSpareKeys ? Guid.NewGuid().ToString("N") : null;
 
     /// <summary>Stops using a session that the server has refused.</summary>

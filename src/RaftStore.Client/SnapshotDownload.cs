@@ -24,7 +24,7 @@ internal static class SnapshotDownload
 
         return new SnapshotResult(revision, lengthBytes, head.Header("RaftStore-Node"));
 
-        // Only errors from reading the response are translated. Errors from the caller's stream pass through unchanged.
+        // I/O errors from the response are wrapped in a RaftStoreException. Errors from the caller's stream pass through unchanged.
         async ValueTask<int> ReadAsync()
         {
             try

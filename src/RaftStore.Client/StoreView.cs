@@ -6,12 +6,12 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace RaftStore.Client;
 
-/// <summary>The keys of a range at one revision, in byte order. Keys are whole: they include the prefix. Immutable and thread-safe. Consecutive views share
-/// their unchanged entries, so a change costs O(log n).</summary>
+/// <summary>The keys of a range at one revision, in byte order. Keys include their prefix. Immutable and thread-safe. Consecutive views share their unchanged
+/// entries, so a change costs O(log n).</summary>
 [SuppressMessage("Naming", "CA1710:Identifiers should have correct suffix", Justification = "It is a view of the store first, and a dictionary second.")]
 public sealed class StoreView : IReadOnlyDictionary<StoreBytes, StoreEntry>
 {
-    /// <summary>The pause before a failed listing or watch is repeated. Each of those has already retried until its own timeout.</summary>
+    /// <summary>The pause before a failed listing or watch is repeated. The failed call has already retried until it timed out.</summary>
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100);
 
     private readonly ImmutableSortedDictionary<StoreBytes, StoreEntry> _entries;
@@ -54,7 +54,7 @@ public sealed class StoreView : IReadOnlyDictionary<StoreBytes, StoreEntry>
 
     IEnumerator IEnumerable.GetEnumerator() => GetEnumerator();
 
-    /// <summary>Lists a range and then watches it. Lists again whenever the watch cannot continue.</summary>
+    /// <summary>Lists a range and then watches it. Lists the range again whenever the watch cannot continue.</summary>
     internal static async IAsyncEnumerable<StoreView> FollowAsync(IRaftStoreClient client, KeyRange range, [EnumeratorCancellation] CancellationToken caller)
     {
         StoreView? view = null;

@@ -46,7 +46,7 @@ public sealed class TxnBuilder
     }
 
     /// <inheritdoc cref="PutOptions.IdempotencyKey" path="/summary"/>
-    /// <exception cref="InvalidOperationException">The transaction already has another key.</exception>
+    /// <exception cref="InvalidOperationException">The transaction already has a different idempotency key.</exception>
     public TxnBuilder WithIdempotencyKey(string key)
     {
         ArgumentNullException.ThrowIfNull(key);
@@ -75,14 +75,14 @@ public sealed class TxnBuilder
     public TxnBuilder IfLease(StoreBytes key, long lease) =>
         If(KeyRange.Only(key), "lease", TxnOperator.Equal, lease.ToString(CultureInfo.InvariantCulture), ApiJson.Default.String);
 
-    /// <summary>Compares a number of the key. Every number of a missing key is 0.</summary>
+    /// <summary>Compares a numeric field of the key, such as its version. For a missing key, all fields are 0.</summary>
     public TxnBuilder If(StoreBytes key, TxnField field, TxnOperator how, long number) => If(KeyRange.Only(key), field, how, number);
 
-    /// <summary>Compares a number of every key in a range. An empty range counts as one missing key.</summary>
+    /// <summary>Compares a numeric field of every key in a range. If the range has no keys, the field is taken to be 0.</summary>
     public TxnBuilder If(KeyRange range, TxnField field, TxnOperator how, long number) => If(range, Fields[(int)field], how, number, ApiJson.Default.Int64);
 
     /// <summary>Begins the branch that runs if a condition does not hold.</summary>
-    /// <exception cref="InvalidOperationException">That branch has already begun.</exception>
+    /// <exception cref="InvalidOperationException">This method has already been called.</exception>
     public TxnBuilder Else()
     {
         _isElse = !_isElse ? true : throw new InvalidOperationException("A transaction can have only one Else.");
@@ -118,7 +118,7 @@ public sealed class TxnBuilder
     /// <summary>Reads a range, or its first <paramref name="limit"/> keys. The read sees the writes of earlier operations.</summary>
     public TxnBuilder Get(KeyRange range, int? limit = null) => Add(new(Get: range.ApplyTo(new GetOperation(limit))), writes: false);
 
-    /// <summary>Runs a nested transaction. Its fence and its idempotency key apply to the whole transaction.</summary>
+    /// <summary>Runs a nested transaction. A fence or an idempotency key set on it applies to the outermost transaction.</summary>
     public TxnBuilder Nested(Action<TxnBuilder> build)
     {
         ArgumentNullException.ThrowIfNull(build);
@@ -155,7 +155,7 @@ public sealed class TxnBuilder
     }
 }
 
-/// <summary>A number of a key that a condition can compare.</summary>
+/// <summary>A numeric field of a key, for use in a condition.</summary>
 public enum TxnField
 {
     /// <summary>How many times the key was written since it was created.</summary>

@@ -13,7 +13,7 @@ internal sealed class Watcher(ClientContext context, RequestRunner runner, KeyRa
     private readonly string _target = RequestTarget.OfWatch(range, options).Add("progress", "3s").ToString();
 
     /// <summary>Returns changes until the caller stops.</summary>
-    /// <param name="present">The revision after which the watch begins; null if the options have a first revision.</param>
+    /// <param name="present">The revision after which the watch begins; null if the options specify a start revision.</param>
     public async IAsyncEnumerable<WatchUpdate> RunAsync(Task<long>? present, [EnumeratorCancellation] CancellationToken caller)
     {
         long from = options.FromRevision ?? await WaitAsync(present!, caller).ConfigureAwait(false) + 1;
@@ -87,7 +87,7 @@ internal sealed class Watcher(ClientContext context, RequestRunner runner, KeyRa
         }
     }
 
-    /// <summary>Opens the stream. Once the watch has begun, only <see cref="WatchOptions.MaxOutage"/> ends the wait for a node.</summary>
+    /// <summary>Opens the stream. If the watch has already begun, retries transient errors for up to <see cref="WatchOptions.MaxOutage"/>.</summary>
     private async Task<ApiResponse> OpenAsync(long from, bool hasBegun, NodeEndpoint? broken, CancellationToken caller)
     {
         string target = string.Create(CultureInfo.InvariantCulture, $"{_target}&from_revision={from}");

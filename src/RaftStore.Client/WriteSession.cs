@@ -1,14 +1,14 @@
 namespace RaftStore.Client;
 
 /// <summary>A server session: numbers the writes, and tracks which results the server may forget (thesis §6.3).</summary>
-/// <remarks>Thread-safe. A write counts as ended however its call ends, so an acknowledgement waits for one call's timeout at most. The server refuses a late
-/// copy of an acknowledged write.</remarks>
+/// <remarks>Thread-safe. A write can be acknowledged once its call has ended, even with an error. So a stuck write delays acknowledgements by at most one
+/// timeout. If an acknowledged write reaches the server late, the server refuses it.</remarks>
 internal sealed class WriteSession(long id)
 {
-    /// <summary>The server frees at most this many results per acknowledgement, and keeps the others for 10 minutes. So a backlog is sent in steps.</summary>
+    /// <summary>Maximum writes per acknowledgement. The server frees only this many results at once, and would keep the rest for 10 minutes.</summary>
     private const int MaxAckStep = 1000;
 
-    /// <summary>Under load, one acknowledgement covers this many writes, because each changes the replicated state.</summary>
+    /// <summary>Under load, writes are acknowledged in batches of this size, because every acknowledgement changes the replicated state.</summary>
     private const int WritesPerAck = 16;
 
     private readonly HashSet<long> _endedEarly = [];
@@ -20,7 +20,7 @@ internal sealed class WriteSession(long id)
 
     public long Id => id;
 
-    /// <summary>When the server last renewed the session, which every write does.</summary>
+    /// <summary>When the server last renewed the session. Every write renews it.</summary>
     public TimeSpan RenewedAt { get; set; }
 
     public SessionWrite Begin()
@@ -34,7 +34,7 @@ internal sealed class WriteSession(long id)
         }
     }
 
-    /// <param name="isConfirmed">Whether the state machine has seen the write, with its acknowledgement.</param>
+    /// <param name="isConfirmed">True if the write, and the acknowledgement that it carries, are known to have reached the state machine.</param>
     public void End(SessionWrite write, bool isConfirmed)
     {
         lock (_endedEarly)

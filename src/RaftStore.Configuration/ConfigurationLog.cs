@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace RaftStore.Configuration;
 
-/// <summary>The source's log messages. They name keys, but never show values.</summary>
+/// <summary>The log messages of the configuration source. They contain keys, but never values.</summary>
 internal static partial class ConfigurationLog
 {
     [LoggerMessage(200, LogLevel.Debug, "Loaded revision {Revision} of the configuration '{Prefix}'.")]

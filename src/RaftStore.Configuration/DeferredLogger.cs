@@ -2,12 +2,12 @@ using Microsoft.Extensions.Logging;
 
 namespace RaftStore.Configuration;
 
-/// <summary>Keeps messages until the host has a logger. The host needs the configuration to set up its logging, so the source always runs first.</summary>
+/// <summary>Buffers log messages until the host has a logger. The host loads its configuration before it sets up logging.</summary>
 internal sealed class DeferredLogger : ILogger, ILoggerFactory
 {
     public const string Category = "RaftStore.Configuration";
 
-    /// <summary>Enough for a start during an outage. Without a host, nobody ever takes the messages.</summary>
+    /// <summary>The maximum number of buffered messages. The buffer is bounded, because it is never drained in a program without a host.</summary>
     private const int MaxWaiting = 100;
 
     private readonly Queue<Action<ILogger>> _waiting = [];

@@ -8,9 +8,9 @@ using Microsoft.Extensions.Options;
 
 namespace RaftStore.Configuration;
 
-/// <summary>The services of a host that has a RaftStore source: options that bind within a <see cref="ReadScope"/>, and a logger for the source.</summary>
-/// <remarks>A configuration builder cannot reach the host's services. But a host announces its build to diagnostic listeners, which may then add services;
-/// <c>WebApplicationFactory</c> uses the same event. Hosts without a RaftStore source are left unchanged.</remarks>
+/// <summary>Makes a host bind its options within a <see cref="ReadScope"/>, and connects each RaftStore source to the host's logger.</summary>
+/// <remarks>A configuration builder cannot register services. So this class registers them from the host's HostBuilding diagnostic event, as
+/// <c>WebApplicationFactory</c> does. Hosts without a RaftStore source are left unchanged.</remarks>
 internal sealed class HostIntegration : IObserver<DiagnosticListener>, IObserver<KeyValuePair<string, object?>>
 {
     private static readonly Lazy<IDisposable> Subscription = new(() => DiagnosticListener.AllListeners.Subscribe(new HostIntegration()));
@@ -61,7 +61,7 @@ internal sealed class HostIntegration : IObserver<DiagnosticListener>, IObserver
     private static IEnumerable<RaftStoreConfigurationProvider> ProvidersOf(IConfiguration? configuration) =>
         (configuration as IConfigurationRoot)?.Providers.OfType<RaftStoreConfigurationProvider>() ?? [];
 
-    /// <summary><see cref="IOptions{T}"/>, <see cref="IOptionsSnapshot{T}"/> and <see cref="IOptionsMonitor{T}"/> all get their values here.</summary>
+    /// <summary><see cref="IOptions{T}"/>, <see cref="IOptionsSnapshot{T}"/> and <see cref="IOptionsMonitor{T}"/> all use this factory.</summary>
     private sealed class ConsistentOptionsFactory<[DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicParameterlessConstructor)] T>(
         IEnumerable<IConfigureOptions<T>> setups, IEnumerable<IPostConfigureOptions<T>> postConfigures, IEnumerable<IValidateOptions<T>> validations)
         : OptionsFactory<T>(setups, postConfigures, validations), IOptionsFactory<T>

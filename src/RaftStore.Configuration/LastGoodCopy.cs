@@ -6,7 +6,7 @@ using RaftStore.Client;
 
 namespace RaftStore.Configuration;
 
-/// <summary>The file with the latest values of one source: a line with the SHA-256 of the rest in hexadecimal, then a <see cref="CopyContent"/>.</summary>
+/// <summary>The file that caches a source's latest values. It holds a <see cref="CopyContent"/> as JSON, after a line with the JSON's SHA-256 in hex.</summary>
 internal sealed class LastGoodCopy(string path, string prefix, RaftStoreClientOptions client)
 {
     private const int HeaderBytes = (SHA256.HashSizeInBytes * 2) + 1;
@@ -73,14 +73,14 @@ internal sealed class LastGoodCopy(string path, string prefix, RaftStoreClientOp
 
     private static byte[] HeaderOf(ReadOnlySpan<byte> json) => Encoding.ASCII.GetBytes(Convert.ToHexString(SHA256.HashData(json)) + "\n");
 
-    /// <summary>The store is down, so only the options can identify the cluster. One common endpoint is enough, because members get replaced.</summary>
+    /// <summary>Compares the copy with the client options, since the store is down. One matching endpoint is enough, because members get replaced.</summary>
     private bool IsOfThisCluster(CopyContent content) => content.ClusterId is not null && client.ClusterId is not null
         ? content.ClusterId.Equals(client.ClusterId, StringComparison.OrdinalIgnoreCase) : content.Endpoints.Intersect(_endpoints).Any();
 
     private InvalidDataException Unusable(string reason) => new($"The last good copy '{_path}' {reason}.");
 }
 
-/// <summary>The values by configuration path, and where they came from.</summary>
+/// <summary>The values by configuration path, and the cluster, prefix and revision that they came from.</summary>
 internal sealed record CopyContent(string Prefix, string? ClusterId, string[] Endpoints, long Revision, Dictionary<string, string?> Values);
 
 [JsonSourceGenerationOptions(JsonSerializerDefaults.Web, WriteIndented = true)]

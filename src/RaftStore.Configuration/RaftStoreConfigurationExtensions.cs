@@ -10,9 +10,9 @@ public static class RaftStoreConfigurationExtensions
 {
     /// <summary>Adds the keys below a prefix, and reloads them once for each revision that changes them. With the prefix <c>config/web/</c>, the key
     /// <c>config/web/Limits/Max</c> is the path <c>Limits:Max</c>. Values are UTF-8 text.</summary>
-    /// <remarks>Loading blocks until the store responds or the client times out. It throws <see cref="InvalidOperationException"/> if it finds no values to
-    /// start with; see <see cref="RaftStoreConfigurationOptions"/>. Disposing of the configuration ends the watch.</remarks>
-    /// <param name="builder">The builder. Its other sources must have <c>ConnectionStrings:NAME</c>; the section <c>RaftStore:Client</c> applies too.</param>
+    /// <remarks>Loading blocks until the store responds or the client times out. It throws <see cref="InvalidOperationException"/> if it cannot read the store
+    /// and has no fallback; see <see cref="RaftStoreConfigurationOptions"/>. Disposing of the configuration ends the watch.</remarks>
+    /// <param name="builder">The builder. Its other sources must define <c>ConnectionStrings:NAME</c>, and may set options in <c>RaftStore:Client</c>.</param>
     /// <param name="connectionName">The name under <c>ConnectionStrings</c>.</param>
     /// <param name="prefix">Ends with <c>/</c> or <c>:</c>. The account needs permission to read it.</param>
     /// <param name="configure">Sets the last good copy and other options.</param>
@@ -46,10 +46,10 @@ public static class RaftStoreConfigurationExtensions
         });
     }
 
-    /// <summary>Runs a function that sees one revision of each RaftStore source, even during a reload. Use it to read several keys, or around
-    /// <c>Get&lt;T&gt;()</c> and <c>Bind</c>. It takes no lock.</summary>
+    /// <summary>Runs a function that sees each RaftStore source at a single revision, even during a reload. Use it to read several keys, or to call
+    /// <c>Get&lt;T&gt;()</c> or <c>Bind</c>. It takes no lock.</summary>
     /// <param name="configuration">A configuration or a section.</param>
-    /// <param name="read">Reads on the calling thread. It must not be asynchronous, or return a lazy sequence.</param>
+    /// <param name="read">The function, which runs on the calling thread. It must be synchronous, and must not return a lazy sequence.</param>
     public static T ReadConsistently<T>(this IConfiguration configuration, Func<IConfiguration, T> read)
     {
         ArgumentNullException.ThrowIfNull(read);
@@ -96,7 +96,7 @@ public static class RaftStoreConfigurationExtensions
         return builder.Add(new RaftStoreConfigurationSource(prefix, options, others => readClientOptions(others, options.ConfigureClient)));
     }
 
-    /// <summary>A plain builder has no values yet, so its other sources are loaded once more. A stream can be read only once, and is left out.</summary>
+    /// <summary>Loads the other sources of a builder that has no values yet. Skips stream sources, because a stream can be read only once.</summary>
     private static ConfigurationRoot BuildOtherSources(IConfigurationBuilder builder) => new(
     [
         .. builder.Sources.Where(source => source is not (RaftStoreConfigurationSource or StreamConfigurationSource))

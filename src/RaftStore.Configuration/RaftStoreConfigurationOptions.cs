@@ -5,15 +5,16 @@ namespace RaftStore.Configuration;
 /// <summary>The options of <c>AddRaftStore</c>.</summary>
 public sealed class RaftStoreConfigurationOptions
 {
-    /// <summary>A file that holds the latest values, for a start while the store is down; null, the default, keeps none. The file is replaced atomically and
-    /// is not encrypted. On Unix only its owner can read it; on Windows it inherits the directory's permissions. Give each source its own file.</summary>
+    /// <summary>A file that caches the latest values, so that the application can start while the store is down. Null by default. The file is replaced
+    /// atomically and is not encrypted. On Unix only its owner can read it; on Windows it inherits the directory's permissions. Give each source its own
+    /// file.</summary>
     public string? LastGoodCopyPath { get; set; }
 
-    /// <summary>Whether to start without values if the store is down and there is no usable copy. The values then arrive by a reload. Wrong credentials and
-    /// missing permissions fail the start regardless.</summary>
+    /// <summary>Whether to start without values if the store is down and there is no usable copy. The values are loaded once the store is back. Startup still
+    /// fails if the credentials are wrong or a permission is missing.</summary>
     public bool Optional { get; set; }
 
-    /// <summary>Changes the options of the source's own client. Its <see cref="RaftStoreClientOptions.Timeout"/> is how long the start waits for the store.
-    /// Its <see cref="RaftStoreClientOptions.LoggerFactory"/>, if set, gets the source's logs instead of the host.</summary>
+    /// <summary>Configures the client that this source uses. <see cref="RaftStoreClientOptions.Timeout"/> limits how long startup waits for the store. If
+    /// <see cref="RaftStoreClientOptions.LoggerFactory"/> is set, the source logs to it instead of to the host's logger.</summary>
     public Action<RaftStoreClientOptions>? ConfigureClient { get; set; }
 }

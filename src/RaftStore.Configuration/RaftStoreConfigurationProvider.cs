@@ -8,12 +8,12 @@ using RaftStore.Client;
 
 namespace RaftStore.Configuration;
 
-/// <summary>Follows a prefix. One loop replaces all values at once and then runs the reload callbacks, before it takes the next revision. Published values
-/// are never modified, so readers need no lock.</summary>
+/// <summary>Watches a prefix. For each revision in turn, a single loop replaces all values at once and then runs the reload callbacks. Published values are
+/// never modified, so readers need no lock.</summary>
 [SuppressMessage("Usage", "VSTHRD002", Justification = "Load and Dispose are synchronous. What they wait for runs on the thread pool.")]
 internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, IDisposable
 {
-    /// <summary>The pause after a failure that the client does not retry itself.</summary>
+    /// <summary>The delay before a new attempt after the client has given up.</summary>
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
 
     /// <summary>How long disposal waits for a slow disk.</summary>
@@ -27,14 +27,14 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
     private readonly CancellationTokenSource _disposed = new();
     private readonly TaskCompletionSource _loaded = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
-    /// <summary>The newest values that are not on disk. A slow disk skips revisions, and does not delay reloads.</summary>
+    /// <summary>The newest values that are not saved yet. If the disk is slow, intermediate revisions are skipped, so reloads never wait.</summary>
     private readonly Channel<(long Revision, Dictionary<string, string?> Values)> _unsaved =
         Channel.CreateBounded<(long, Dictionary<string, string?>)>(new BoundedChannelOptions(1) { FullMode = BoundedChannelFullMode.DropOldest });
 
     private MemoryConfigurationProvider _values = Freeze([]);
     private Task? _saving;
 
-    /// <summary>The last revision that came from the store, not from the copy.</summary>
+    /// <summary>The last revision read from the store. Loading the last good copy does not set it.</summary>
     private long _revision;
 
     public RaftStoreConfigurationProvider(string prefix, RaftStoreConfigurationOptions options, RaftStoreClientOptions clientOptions)
@@ -77,7 +77,7 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
         _loaded.Task.GetAwaiter().GetResult();
     }
 
-    /// <summary>Does not wait for the loop, because a reload callback may be the caller.</summary>
+    /// <summary>Stops the watch loop without waiting for it, because a reload callback on that loop may call this method.</summary>
     public void Dispose()
     {
         _disposed.Cancel();
@@ -120,7 +120,7 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
         static string KindOf(Exception e) => e is RaftStoreException failure ? failure.IsTransient ? "outage" : failure.Code.ToString() : e.GetType().Name;
     }
 
-    /// <summary>Each attempt has a new client, because a client stays with one cluster id, and a restored cluster has a new one.</summary>
+    /// <summary>Creates a new client for each attempt, because a client is bound to one cluster id, and a restore changes the id.</summary>
     private async Task FollowAsync()
     {
         RaftStoreClient client = new(_clientOptions);
@@ -130,7 +130,7 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
             {
                 _disposed.Token.ThrowIfCancellationRequested();
 
-                // A restore raises the revision. A lower one means a cluster that has lost its data, which must not wipe the configuration.
+                // Even a restore raises the revision, so a lower revision means that the cluster has lost its data. Keep the current configuration.
                 if (view.Revision < _revision)
                 {
                     throw new InvalidOperationException(
@@ -150,7 +150,7 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
         ConfigurationLog.Loaded(_log, _prefix, view.Revision);
         if (!_loaded.Task.IsCompleted)
         {
-            // A path that cannot be written must fail now, not in the next outage.
+            // Save the first copy synchronously, so that an unwritable path is noticed at startup and not during the next outage.
             _copy?.Save(view.Revision, values);
             _loaded.SetResult();
             return;
@@ -163,12 +163,12 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
         }
         catch (Exception e)
         {
-            // The other callbacks have run, and all of them stay registered.
+            // A callback threw. The other callbacks still ran, and all callbacks stay registered.
             ConfigurationLog.CallbackFailed(_log, _prefix, view.Revision, e);
         }
     }
 
-    /// <summary>Paths ignore case, and both separators mean the same. Of two keys with one path, the one that was written last wins.</summary>
+    /// <summary>Maps keys to paths, ignoring case and treating '/' as ':'. If two keys map to the same path, the last one written wins.</summary>
     private Dictionary<string, string?> ToValues(StoreView view)
     {
         HashSet<StoreBytes> changed = [.. view.Changes.Select(change => change.Entry.Key)];
@@ -219,7 +219,7 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
         }
     }
 
-    /// <summary>Nobody disposes of a provider whose <see cref="Load"/> has thrown, so it ends itself.</summary>
+    /// <summary>Makes <see cref="Load"/> throw. Also stops the provider, because nobody disposes of it after a failed load.</summary>
     private void Fail(Exception failure)
     {
         _disposed.Cancel();

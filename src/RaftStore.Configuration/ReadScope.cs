@@ -2,9 +2,9 @@ using Microsoft.Extensions.Configuration.Memory;
 
 namespace RaftStore.Configuration;
 
-/// <summary>While a scope is open, its thread keeps reading the values that it first saw of each provider. The binder reads key by key, so without a scope a
-/// reload could give it half of a transaction.</summary>
-/// <remarks>A nested scope starts afresh. Options that are created within it are cached, and must not inherit the older values of the outer scope.</remarks>
+/// <summary>Pins each provider's values for the current thread, from the first read until the scope ends. The configuration binder reads one key at a time, so
+/// without a scope it could see half of a transaction during a reload.</summary>
+/// <remarks>A nested scope ignores the outer scope's values. Otherwise options created in the nested scope would be cached with stale values.</remarks>
 internal sealed class ReadScope : IDisposable
 {
     [ThreadStatic]

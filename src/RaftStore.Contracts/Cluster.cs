@@ -14,14 +14,14 @@ public sealed record ClusterStatus(
     /// <summary>The zones that have a voter, sorted by name; absent if no voter has a zone.</summary>
     public IReadOnlyList<ZoneStatus>? Zones { get; init; }
 
-    /// <summary>Says in English which zone's loss the cluster survives; absent if no voter has a zone. Programs should read <see cref="Zones"/>.</summary>
+    /// <summary>Text that says which zone outages the cluster survives; absent if no voter has a zone. Programs should read <see cref="Zones"/>.</summary>
     public string? ZoneSummary { get; init; }
 }
 
-/// <summary>Whether the cluster keeps a quorum if it loses one zone. A voter without a zone counts as lost with every zone.</summary>
+/// <summary>Whether the cluster keeps a quorum if it loses one zone. Voters without a zone are assumed to fail too.</summary>
 /// <param name="Voters">The number of voters in the zone.</param>
-/// <param name="SurvivesLoss">Whether a quorum remains if all other voters are healthy.</param>
-/// <param name="SurvivesLossNow">Whether the voters that are healthy now keep a quorum; absent without a leader.</param>
+/// <param name="SurvivesLoss">Whether a quorum remains without this zone, assuming that all other voters are healthy.</param>
+/// <param name="SurvivesLossNow">Whether a quorum remains without this zone, counting only the voters that are healthy now; absent without a leader.</param>
 public sealed record ZoneStatus(string Name, int Voters, bool SurvivesLoss, bool? SurvivesLossNow = null);
 
 /// <summary>A member and its replication state. Without a leader, the replication fields are null and no member is reported as healthy.</summary>
@@ -79,8 +79,8 @@ public sealed record SnapshotTransfer(long HeldBytes, long Bytes);
 /// <param name="Instance">Sent only by a node that adds itself: the id of its data directory, as 16 hexadecimal digits.</param>
 /// <param name="Rejoin">Only with <paramref name="Instance"/>. If true, the node replaces the existing member with the same name and peer address, which had a
 /// different data directory.</param>
-/// <param name="Zone">The member's zone, with the syntax of a name. Once the node runs, its own <c>--zone</c> applies. Ignored before rules version 5.</param>
-/// <param name="LeaderPriority">-1,000,000 to 1,000,000. Once the node runs, its own <c>--leader-priority</c> applies. Ignored before rules version 5.</param>
+/// <param name="Zone">The zone, in the same format as a member name. The node's <c>--zone</c> overrides it at startup. Ignored before rules version 5.</param>
+/// <param name="LeaderPriority">-1,000,000 to 1,000,000. The node's <c>--leader-priority</c> overrides it at startup. Ignored before rules version 5.</param>
 /// <param name="ReadReplica">If true, the member is a read replica and is never promoted. Needs rules version 5.</param>
 public sealed record AddMemberRequest(
     string Name,
@@ -101,7 +101,7 @@ public sealed record UpdateMemberRequest(string? Peer = null, string? Client = n
 /// <param name="Name">The member's name; null if it was removed.</param>
 /// <param name="Members">All members after the change.</param>
 /// <param name="Configuration">The member list, encoded as in the Raft log. A joining node needs it.</param>
-/// <param name="Warning">Present if the cluster no longer survives the loss of some zone because of this change. The change was made.</param>
+/// <param name="Warning">Present if this change leaves the cluster unable to survive the loss of a zone. The change is applied anyway.</param>
 public sealed record MemberChangeResponse(
     string Id,
     [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? Name = null,
@@ -131,7 +131,7 @@ public sealed record FinalizeUpgradeResponse(int RulesVersion, int PreviousRules
 
 /// <summary>The progress of the repair of a quarantined member.</summary>
 /// <param name="Stage"><c>waiting</c>, <c>receiving</c> or <c>loading</c> (the leader's snapshot), <c>lifting</c> (the quarantine), or <c>done</c>.</param>
-/// <param name="SnapshotIndex">The last entry in the leader's snapshot; 0 before a snapshot arrives, or if the member's own state was trusted.</param>
+/// <param name="SnapshotIndex">The last entry in the leader's snapshot; 0 until a snapshot arrives, or if an operator chose to keep the member's state.</param>
 /// <param name="ReceivedBytes">How many bytes of the leader's snapshot the member has received.</param>
 /// <param name="LengthBytes">The size of the snapshot; 0 while unknown.</param>
 /// <param name="Id">The member's id. A node's own status omits the id and the name.</param>

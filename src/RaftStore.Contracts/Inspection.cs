@@ -14,7 +14,7 @@ public sealed record PrefixEntry(byte[] Key, bool IsPrefix, long Keys, long? Byt
 public sealed record PrefixPage(long Revision, long Keys, IReadOnlyList<PrefixEntry> Entries, string? Cursor = null);
 
 /// <summary>The response to <c>GET /v1/prefixes/largest</c>.</summary>
-/// <param name="Revision">The revision that was measured. It may be older than the store's, because results are cached.</param>
+/// <param name="Revision">The revision that was measured. It may be older than the current revision, because results are cached.</param>
 /// <param name="Keys">The number of keys with the requested prefix.</param>
 /// <param name="Bytes">The size of those keys and their values.</param>
 /// <param name="Entries">The 20 largest keys and prefixes, largest first. Path segments that all keys have in common are skipped.</param>
@@ -55,7 +55,7 @@ public sealed record LockList(IReadOnlyList<LockQueueInfo> Locks, bool More = fa
 
 /// <summary>A lock with its holder and its waiters.</summary>
 /// <param name="Api"><c>http</c>, or <c>etcd</c> for a lock or an election of etcd's clients.</param>
-/// <param name="Token">The holder's fencing token. For <c>etcd</c>, the revision that created the holder's key.</param>
+/// <param name="Token">The holder's fencing token. For an <c>etcd</c> lock, this is the create revision of the holder's key.</param>
 /// <param name="Waiting">The number of waiters.</param>
 /// <param name="Waiters">The first 10 waiters, in order.</param>
 public sealed record LockQueueInfo(string Name, string Api, long Token, LockClaimInfo Holder, long Waiting, IReadOnlyList<LockClaimInfo> Waiters);

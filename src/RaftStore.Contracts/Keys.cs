@@ -52,7 +52,7 @@ public sealed record ListResponse(long Revision, long Count, bool More = false, 
 /// <summary>The data of one server-sent event of <c>GET /v1/watch</c>.</summary>
 /// <param name="Revision">In <c>change</c> and <c>progress</c>: the revision up to which every change has been sent.</param>
 /// <param name="Events">In <c>change</c>: all changes of that revision, in the order of their operations.</param>
-/// <param name="Resume">In <c>compacted</c> and <c>lagging</c>, which end the watch: the first revision that can still be watched.</param>
+/// <param name="Resume">The first revision that can still be watched. Set in the <c>compacted</c> and <c>lagging</c> events, which end the watch.</param>
 public sealed record WatchMessage(long Revision = 0, IReadOnlyList<WatchEvent>? Events = null, long Resume = 0);
 
 /// <summary>One change of one key.</summary>

@@ -13,7 +13,7 @@ public sealed record GrantLeaseRequest(string Ttl, string? Id = null);
 /// <param name="Remaining">Only in reads: the time until the lease expires, as a duration. The value may be up to a second too high.</param>
 /// <param name="Encoding"><c>utf8</c> if all keys are valid UTF-8, otherwise <c>base64</c>. Set only if the request asked for UTF-8.</param>
 /// <param name="Keys">With <c>keys=true</c>: the lease's keys, in byte order.</param>
-/// <param name="More">True if <c>limit</c> left out keys.</param>
+/// <param name="More">True if the list of keys was truncated to <c>limit</c>.</param>
 public sealed record LeaseInfo(
     [property: JsonNumberHandling(JsonNumberHandling.AllowReadingFromString | JsonNumberHandling.WriteAsString)] long Id,
     string Ttl,
@@ -23,14 +23,14 @@ public sealed record LeaseInfo(
     bool? More = null);
 
 /// <summary>The response to <c>GET /v1/leases</c>, in the order of the ids.</summary>
-/// <param name="More">True if <c>limit</c> left out leases.</param>
+/// <param name="More">True if the list of leases was truncated to <c>limit</c>.</param>
 public sealed record LeaseList(IReadOnlyList<LeaseInfo> Leases, bool? More = null);
 
 /// <summary>The body of <c>POST /v1/locks/{name}</c>.</summary>
 /// <param name="Ttl">The time to live of the lock's lease: a duration of at least <c>1s</c>.</param>
 /// <param name="Wait">How long to wait for the lock, as a duration; <c>0s</c> does not wait.</param>
 /// <param name="Owner">The caller's name. If a caller with this name already holds the lock, the existing token is returned.</param>
-/// <param name="Detached">True to get a response at once, and keep the claim without a connection. A queued claim gets 202 and the token 0.</param>
+/// <param name="Detached">True to respond at once, and stay in the queue without an open connection. A queued caller gets status 202 and token 0.</param>
 public sealed record AcquireLockRequest(string Ttl = "10s", string Wait = "30s", string? Owner = null, bool? Detached = null);
 
 /// <summary>A lock that is held.</summary>

@@ -51,7 +51,7 @@ public sealed record NodeStatus(
     /// <summary>True while a log write has been pending for the maximum election timeout; otherwise absent.</summary>
     public bool? DiskStuck { get; init; }
 
-    /// <summary>The node's <c>--zone</c>; absent if it has none. <see cref="ClusterMember.Zone"/> is what the cluster has recorded.</summary>
+    /// <summary>The node's <c>--zone</c>; absent if it has none. For the zone in the cluster's configuration, see <see cref="ClusterMember.Zone"/>.</summary>
     public string? Zone { get; init; }
 
     /// <summary>The node's <c>--leader-priority</c>; absent if it is 0.</summary>
@@ -65,8 +65,8 @@ public sealed record NodeStatus(
 public sealed record QueuedClient(string Client, string Level, int Waiting);
 
 /// <summary>A node's client connections.</summary>
-/// <param name="Open">How many are open.</param>
-/// <param name="Limit">How many may be open.</param>
+/// <param name="Open">The number of open connections.</param>
+/// <param name="Limit">The maximum number of open connections.</param>
 /// <param name="LimitedBy">What sets the limit: <c>connection-limit</c>, <c>max-memory</c> or <c>open-files</c>.</param>
 public sealed record ConnectionUse(int Open = 0, int Limit = 0, string? LimitedBy = null);
 
@@ -78,7 +78,7 @@ public sealed record StartupStatus(string Name, string Phase, string Detail, lon
 
 /// <summary>How full the store is on a node.</summary>
 /// <param name="UsedBytes">The bytes that count towards the quota; needs the permission <c>metrics</c>.</param>
-/// <param name="HistoryBytes">The bytes used by history, which is compacted when puts need the space; needs the permission <c>metrics</c>.</param>
+/// <param name="HistoryBytes">The size of the history. History is compacted when puts need the space. Requires the <c>metrics</c> permission.</param>
 /// <param name="LimitBytes">The cluster's quota or the node's own, whichever is lower.</param>
 /// <param name="Alarm">True if puts are refused, or soon will be.</param>
 /// <param name="ReadOnly">True if the cluster refuses every put.</param>

@@ -8,12 +8,12 @@ using RaftStore.Client;
 namespace RaftStore.DataProtection;
 
 /// <summary>Loads the key ring under a lock, before the host's other services start.</summary>
-/// <remarks>Without the lock, instances that start together on an empty ring each create a key. Data Protection looks up unknown keys only during its first
-/// two minutes. After that, an instance would refuse another's cookies until its next refresh, up to a day later.</remarks>
+/// <remarks>Without the lock, instances that start together on an empty key ring would each create a key, and could reject each other's cookies for up to a
+/// day. Data Protection reloads the ring for an unknown key only in the first two minutes after startup.</remarks>
 internal sealed partial class KeyRingInitializer(IOptions<KeyManagementOptions> options, IDataProtectionProvider protection, ILogger<KeyRingInitializer> log)
     : IHostedLifecycleService
 {
-    /// <summary>Outlasts the lock of an instance that died, which expires after 10 seconds.</summary>
+    /// <summary>How long to wait for the lock. If its holder has died, the lock expires after 10 seconds.</summary>
     private static readonly TimeSpan LockWait = TimeSpan.FromSeconds(12);
 
     public async Task StartingAsync(CancellationToken cancellationToken)
@@ -35,7 +35,7 @@ internal sealed partial class KeyRingInitializer(IOptions<KeyManagementOptions> 
         }
         catch (Exception e) when (!cancellationToken.IsCancellationRequested)
         {
-            // As with every other repository, the host starts, and Data Protection tries again at each use.
+            // Let the host start anyway, as other key repositories do. Data Protection tries to load the ring again on each use.
             NotLoaded(log, e);
         }
     }

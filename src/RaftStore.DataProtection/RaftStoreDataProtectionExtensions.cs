@@ -8,11 +8,11 @@ namespace Microsoft.AspNetCore.DataProtection;
 /// <summary>Keeps the Data Protection key ring in RaftStore.</summary>
 public static class RaftStoreDataProtectionExtensions
 {
-    /// <summary>Keeps each key and each revocation in its own RaftStore key. Instances that start together create only one first key.</summary>
+    /// <summary>Stores each Data Protection key and each revocation as a separate RaftStore key. Instances that start together share one initial key.</summary>
     /// <remarks>The keys are stored unencrypted, unless you also call a <c>ProtectKeysWith…</c> method. On .NET 10, keys can be deleted through
     /// <c>XmlKeyManager.DeleteKeys</c>.</remarks>
     /// <param name="builder">The result of <c>AddDataProtection</c>.</param>
-    /// <param name="prefix">Ends with <c>/</c>. The account needs permission to read and write it. Keys below a further <c>/</c> are ignored.</param>
+    /// <param name="prefix">Ends with <c>/</c>. The account needs read and write access to it. Keys with another <c>/</c> after the prefix are ignored.</param>
     /// <param name="clientKey">The service key of the <see cref="IRaftStoreClient"/>; null for the default client.</param>
     /// <exception cref="ArgumentException">The prefix does not end with a slash.</exception>
     public static IDataProtectionBuilder PersistKeysToRaftStore(

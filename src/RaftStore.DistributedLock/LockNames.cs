@@ -10,7 +10,7 @@ internal static class LockNames
     /// <summary>The store's limit.</summary>
     private const int MaxNameBytes = 1024;
 
-    /// <summary>Starts a hashed name. A name that starts with this text is hashed too, so that it cannot equal the hash of another.</summary>
+    /// <summary>The prefix of hashed names. A name that already has this prefix is hashed too, so that it cannot collide with a hashed name.</summary>
     private const string HashMarker = "sha256:";
 
     public static string ToStoreName(string prefix, string name)
@@ -20,7 +20,7 @@ internal static class LockNames
         return isUsable ? plain : prefix + HashMarker + Convert.ToHexString(SHA256.HashData(MemoryMarshal.AsBytes(name.AsSpan())));
     }
 
-    /// <summary>False if the text is too long, or has a zero, an unpaired surrogate, or a segment "." or "..", which URL parsers remove.</summary>
+    /// <summary>False if the text is too long, or contains NUL, an unpaired surrogate, or a "." or ".." segment. URL parsers remove such segments.</summary>
     public static bool IsValidText(string text, int maxBytes)
     {
         byte[] bytes = Encoding.UTF8.GetBytes(text);

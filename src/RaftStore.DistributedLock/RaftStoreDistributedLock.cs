@@ -5,8 +5,8 @@ using RaftStore.Client;
 namespace RaftStore.DistributedLock;
 
 /// <summary>A lock in a RaftStore cluster. Waiters are served in order. Thread-safe, and not reentrant: a second acquisition waits for the first.</summary>
-/// <remarks>A timeout is <see cref="Timeout.InfiniteTimeSpan"/>, or 0 to <see cref="int.MaxValue"/> milliseconds. A wait continues through outages. If the
-/// cluster refuses the request or does not accept it in time, the methods throw <see cref="RaftStoreException"/>.</remarks>
+/// <remarks>A timeout is <see cref="Timeout.InfiniteTimeSpan"/>, or 0 to <see cref="int.MaxValue"/> milliseconds. A queued caller keeps waiting during an
+/// outage. If the cluster refuses the request or does not accept it in time, the methods throw <see cref="RaftStoreException"/>.</remarks>
 [SuppressMessage("Usage", "VSTHRD002", Justification = "The interface has synchronous methods. No await below them captures a synchronization context.")]
 public sealed class RaftStoreDistributedLock : IDistributedLock
 {
@@ -17,7 +17,7 @@ public sealed class RaftStoreDistributedLock : IDistributedLock
     internal RaftStoreDistributedLock(string name, string storeName, ILockClient locks, LockOptions options) =>
         (Name, _storeName, _locks, _options) = (name, storeName, locks, options);
 
-    /// <summary>The name that the lock was created with. A handle's fence has the name in the store.</summary>
+    /// <summary>The name that the lock was created with. A handle's fence holds the name used in the store, which may be prefixed or hashed.</summary>
     public string Name { get; }
 
     /// <summary>Acquires the lock. By default, this does not wait for another holder.</summary>

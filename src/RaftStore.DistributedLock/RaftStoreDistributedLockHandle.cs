@@ -9,7 +9,7 @@ public sealed class RaftStoreDistributedLockHandle : IDistributedSynchronization
 {
     private readonly ILockHandle _held;
 
-    // The client's token is also cancelled by a release, which this interface forbids. The source has no timer, so it needs no disposal.
+    // Releasing the lock cancels _held.Lost, but must not cancel HandleLostToken. This separate source has no timer, so it needs no disposal.
     private readonly CancellationTokenSource _lost = new();
     private volatile bool _isDisposed;
 
@@ -20,14 +20,14 @@ public sealed class RaftStoreDistributedLockHandle : IDistributedSynchronization
     }
 
     /// <summary>Binds a write to this lock: pass it to <c>Txn().Fenced</c> or set <see cref="PutOptions.Fence"/>. The store refuses the write if the lock
-    /// has been lost or released. This stops even a process that was paused, and has not noticed the loss yet.</summary>
+    /// has been lost or released. This also blocks writes from a paused process that has not noticed the loss yet.</summary>
     public Fence Fence => _held.Fence;
 
-    /// <summary>A number that is higher for each later holder of the lock. Another system can store it, and refuse writes with a lower one.</summary>
+    /// <summary>A number that increases with each new holder of the lock. Another system can remember the highest token, and refuse lower tokens.</summary>
     public long FencingToken => _held.Fence.Token;
 
-    /// <summary>Cancelled before anybody else can get the lock, if it cannot be renewed or the client is disposed of. If an operator revokes the lock, the
-    /// token is cancelled at the next renewal. Disposing of this handle does not cancel it.</summary>
+    /// <summary>Cancelled if the lock cannot be renewed or the client is disposed of. This happens before anybody else can get the lock. But if an operator
+    /// revokes the lock, the token is cancelled at the next renewal. Disposing of this handle does not cancel the token.</summary>
     /// <exception cref="ObjectDisposedException">The handle was disposed of.</exception>
     public CancellationToken HandleLostToken
     {
@@ -45,7 +45,7 @@ public sealed class RaftStoreDistributedLockHandle : IDistributedSynchronization
         }
     }
 
-    /// <summary>Releases the lock. This can be repeated, and never throws. If the cluster cannot be reached, the lock expires instead.</summary>
+    /// <summary>Releases the lock. This method is idempotent and never throws. If the cluster cannot be reached, the lock expires instead.</summary>
     public ValueTask DisposeAsync()
     {
         _isDisposed = true;
@@ -58,7 +58,7 @@ public sealed class RaftStoreDistributedLockHandle : IDistributedSynchronization
 
     private void OnLost()
     {
-        // The callbacks run on the client's thread for this loss, so a starved thread pool does not delay them.
+        // The client reports each lost lock on a dedicated thread. The callbacks run on that thread, so a starved thread pool does not delay them.
         if (!_isDisposed)
         {
             _lost.Cancel();

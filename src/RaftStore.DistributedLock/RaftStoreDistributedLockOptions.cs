@@ -7,7 +7,7 @@ namespace RaftStore.DistributedLock;
 /// <summary>The options of a <see cref="RaftStoreDistributedLockProvider"/>.</summary>
 public sealed class RaftStoreDistributedLockOptions
 {
-    /// <summary>Leaves enough of the store's 1,024 bytes for a hashed name.</summary>
+    /// <summary>The longest prefix. Together with a hashed name, it must fit the store's limit of 1,024 bytes.</summary>
     private const int MaxPrefixBytes = 512;
 
     /// <summary>The client's limit.</summary>
@@ -24,7 +24,7 @@ public sealed class RaftStoreDistributedLockOptions
     /// <summary>A label that operators see, such as a host name; at most 900 bytes of UTF-8. Holders with the same label still exclude each other.</summary>
     public string? Owner { get; set; }
 
-    /// <summary>The service key of the <c>IRaftStoreClient</c> that <c>AddRaftStoreDistributedLock</c> uses; null for the client without a key.</summary>
+    /// <summary>The service key of the <c>IRaftStoreClient</c> that <c>AddRaftStoreDistributedLock</c> uses; null for the default client.</summary>
     public object? ClientKey { get; set; }
 
     /// <summary>Describes the first invalid option; null if all are valid.</summary>

@@ -29,7 +29,7 @@ public sealed class RaftStoreDistributedLockProvider : IDistributedLockProvider
     }
 
     /// <summary>Creates a lock without acquiring it.</summary>
-    /// <param name="name">Any string; case matters. If the store does not accept it as a name, the store gets its SHA-256 hash instead.</param>
+    /// <param name="name">Any string; case matters. A name that the store would reject is replaced with its SHA-256 hash.</param>
     public RaftStoreDistributedLock CreateLock(string name)
     {
         ArgumentNullException.ThrowIfNull(name);

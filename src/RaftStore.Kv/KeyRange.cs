@@ -4,7 +4,7 @@ namespace RaftStore.Kv;
 /// <param name="Start">Inclusive; empty to start with the first key.</param>
 /// <param name="End">Exclusive; null for no end. An empty end differs from null: it makes the range empty.</param>
 /// <remarks>Prefer <see cref="From"/> and <see cref="Between"/>. In <c>c ? end : null</c>, C# converts the null to an empty memory if <c>end</c> is a memory or
-/// an array. An unbounded range would then become an empty range.</remarks>
+/// an array. That conversion turns an unbounded range into an empty range.</remarks>
 public readonly record struct KeyRange(ReadOnlyMemory<byte> Start, ReadOnlyMemory<byte>? End)
 {
     /// <summary>Every key from <paramref name="start"/> onwards.</summary>

@@ -48,7 +48,8 @@ public sealed record KvLimits
     /// history is dropped.</summary>
     public long MaxHistoryBytes => (EffectiveQuotaBytes / 100 * HistoryPercent) + (EffectiveQuotaBytes % 100 * HistoryPercent / 100);
 
-    /// <summary>The number of recent revisions that are kept regardless of age. Before rules version 3, they are also kept regardless of size.</summary>
+    /// <summary>The number of recent revisions that are kept regardless of age. Before rules version 3, they are kept even if history is over its
+    /// limit.</summary>
     public long MinHistoryRevisions { get; init; } = 1000;
 
     /// <summary>True to refuse every put, as if the quota were reached. Deletes still work.</summary>
@@ -68,8 +69,7 @@ public sealed record KvLimits
         && MinHistoryRevisions >= 0
         && MaxClientLeases >= 0;
 
-    /// <summary>Returns the limits after an upgrade from the previous rules version. Limits that are still at the previous version's default change to the new
-    /// version's default.</summary>
+    /// <summary>Returns the limits after an upgrade from the previous rules version. A limit that still has its old default gets the new default.</summary>
     internal KvLimits Upgrade(RulesVersion version) => version switch
     {
         RulesVersion.V3 => this with
@@ -82,7 +82,7 @@ public sealed record KvLimits
         {
             MaxKeyBytes = MaxKeyBytes == Default.MaxKeyBytes ? HardLimits.MaxKeyBytes : MaxKeyBytes,
 
-            // etcd's limit for a whole request.
+            // 1.5 MiB is etcd's limit for a whole request.
             MaxValueBytes = MaxValueBytes == Default.MaxValueBytes ? 1536 << 10 : MaxValueBytes,
         },
         _ => this,

@@ -73,7 +73,7 @@ public enum KvStatus : byte
     /// <summary>The write would exceed the quota of a prefix, which is <see cref="KvResult.Quota"/>; nothing changed.</summary>
     PrefixQuotaReached = 21,
 
-    /// <summary>There are <see cref="PrefixQuota.MaxCount"/> quotas, or the rules version allows none; nothing changed.</summary>
+    /// <summary>The store already has <see cref="PrefixQuota.MaxCount"/> quotas, or the rules version does not support quotas; nothing changed.</summary>
     TooManyQuotas = 22,
 }
 

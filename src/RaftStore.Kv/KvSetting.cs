@@ -99,7 +99,7 @@ public sealed class KvSetting
     /// <summary>True if the setting may have that value.</summary>
     public bool Allows(long value) => (value >= Min && value <= Max) || (AllowsNone && value == KvLimits.None);
 
-    /// <summary>The minimum rules version for proposing this value. Builds older than that version cannot read the value.</summary>
+    /// <summary>The minimum rules version for proposing this value. Builds that do not support that version cannot read the value.</summary>
     public RulesVersion RulesFor(long value) => Name == "keyBytesMax" && value > HardLimits.MaxKeyBytesBeforeV4 ? RulesVersion.V4
         : IsAutomatic || value == KvLimits.None ? RulesVersion.V3 : RulesVersion.V1;
 

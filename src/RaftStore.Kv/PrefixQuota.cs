@@ -30,8 +30,8 @@ public sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix, long MaxBytes, lon
     /// <summary>How many writes this node has seen the quota refuse since it loaded its state. Not part of the replicated state.</summary>
     public long Refusals { get; init; }
 
-    /// <summary>The prefix for messages and metrics. Control characters, quotes, '%' and '\' are percent-encoded. If the prefix is not UTF-8, so is every
-    /// byte above 127.</summary>
+    /// <summary>The prefix as text, for messages and metrics. Control characters, quotes, '%' and '\' are percent-encoded. Bytes above 127 are also
+    /// percent-encoded if the prefix is not valid UTF-8.</summary>
     public string Name
     {
         get

@@ -35,8 +35,8 @@ public readonly record struct RangeQuery(KeyRange Range)
     /// <summary>The revision to read; 0 for the latest.</summary>
     public long Revision { get; init; }
 
-    /// <summary>A <see cref="KvResult.Deferred"/> read sees the changes of <see cref="Revision"/> up to this ordinal; -1 means none of them. Null for other
-    /// reads.</summary>
+    /// <summary>For a <see cref="KvResult.Deferred"/> read, the ordinal of the last visible change in <see cref="Revision"/>; -1 if no change in that revision
+    /// is visible. Null for other reads.</summary>
     internal int? LastOrdinal { get; init; }
 
     /// <summary>Maximum number of items; 0 for all.</summary>

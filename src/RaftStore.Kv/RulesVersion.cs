@@ -12,14 +12,14 @@ public enum RulesVersion
     /// <summary>Permission checks cover side effects, idempotency keys are per account, and every result fits in <see cref="KvResult.MaxBytes"/>.</summary>
     V2 = 2,
 
-    /// <summary>The quota includes memory overhead, old history is dropped to make room for puts, ranges have no size limit by default, and the changes within
-    /// a revision are listed in the order in which they were made.</summary>
+    /// <summary>The quota includes memory overhead. Old history is dropped to make room for puts. Ranges have no size limit by default. The changes within a
+    /// revision are listed in execution order.</summary>
     V3 = 3,
 
     /// <summary>Sizes, transactions and names have etcd's limits, and a leader change preserves each lease's remaining TTL.</summary>
     V4 = 4,
 
-    /// <summary>Prefixes can have quotas, members can have a placement, and the log identifies forwarded writes.</summary>
+    /// <summary>Adds prefix quotas and member placement (zone and leader priority). The log records the origin of forwarded writes.</summary>
     V5 = 5,
 
     /// <summary>The newest version that this build supports.</summary>

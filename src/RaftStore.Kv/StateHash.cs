@@ -2,7 +2,7 @@ namespace RaftStore.Kv;
 
 /// <summary>The hash over all live and retained versions at one applied index.</summary>
 /// <param name="Index">The applied index.</param>
-/// <param name="Hash">32 lower-case hexadecimal digits.</param>
+/// <param name="Hash">The hash, as 32 lower-case hexadecimal digits.</param>
 public readonly record struct StateHash(long Index, string Hash)
 {
     /// <summary>The version of the hash. It changes whenever the hashed data change; hashes of different versions cannot be compared.</summary>

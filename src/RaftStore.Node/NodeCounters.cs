@@ -8,10 +8,10 @@ namespace RaftStore.Node;
 /// <param name="ReadRounds">Confirmation rounds; one round serves all waiting reads.</param>
 /// <param name="ForwardedWrites">Writes forwarded to the leader.</param>
 /// <param name="ForwardedWritesServed">Writes proposed for other members.</param>
-/// <param name="ForwardedWritesRetried">Forwarded writes that were retried because the log showed that their leader never committed them.</param>
+/// <param name="ForwardedWritesRetried">Forwarded writes that were retried after the log showed that the earlier attempt had not committed.</param>
 /// <param name="RefusedWrites">Writes refused because a queue, a table or the disk was full.</param>
 /// <param name="TimedOutWrites">Writes that timed out.</param>
-/// <param name="FailedWrites">Local writes that the event loop ended as not applied or with an unknown outcome.</param>
+/// <param name="FailedWrites">Local writes that failed in the event loop: they were not applied, or their outcome is unknown.</param>
 /// <param name="FramesSent">Frames passed to the transport.</param>
 /// <param name="FramesDropped">Frames dropped because a connection or the input queue was full.</param>
 /// <param name="FramesRefused">Frames that were malformed or not from a member.</param>
@@ -19,7 +19,7 @@ namespace RaftStore.Node;
 /// <param name="Campaigns">Elections that this node started.</param>
 /// <param name="LeaderChanges">How many times the known leader changed or was lost.</param>
 /// <param name="LeadersSeen">How many times the node learned of a new leader, or found a leader after having none.</param>
-/// <param name="LeaderFailures">How many times the node gave up its leader because the leader closed its connections and accepted no new one.</param>
+/// <param name="LeaderFailures">How many times the node declared its leader dead, because the leader closed its connections and accepted no new ones.</param>
 /// <param name="SnapshotsTaken">Snapshots written.</param>
 /// <param name="SnapshotsFailed">Snapshots abandoned because the disk was full.</param>
 /// <param name="SnapshotsSent">Snapshots that this node sent and a follower installed.</param>

@@ -16,7 +16,7 @@ public sealed record NodeOptions
     /// rules version to this value.</summary>
     public RulesVersion BootstrapRulesVersion { get; init; } = RulesVersion.Latest;
 
-    /// <summary>This node's zone; empty for none. The node writes it to the configuration once rules version 5 is active.</summary>
+    /// <summary>This node's zone; empty for none. The node publishes its zone in the cluster configuration once rules version 5 is active.</summary>
     public string Zone { get; init; } = "";
 
     /// <summary>This node's leader priority. It is written to the configuration with <see cref="Zone"/>.</summary>
@@ -32,8 +32,8 @@ public sealed record NodeOptions
     public long SnapshotLogBytes { get; init; } = 256L << 20;
 
     /// <summary>The replay cost that triggers a snapshot, in <see cref="KvStore.Steps"/>. Log size alone does not bound replay time, because one short entry
-    /// may take millions of steps. The cost must also exceed half the number of key versions in the store; below that, replaying is about as fast as loading a
-    /// snapshot. During a burst of writes, the threshold is four times as high.</summary>
+    /// may take millions of steps. The replay cost must also exceed half the number of key versions in the store. Otherwise a snapshot would not speed up a
+    /// restart. During a burst of writes, the threshold is four times as high.</summary>
     public long SnapshotSteps { get; init; } = 400_000;
 
     /// <summary>The largest quota that fits in this node's memory, in bytes; 0 if this node does not influence the cluster's quota.</summary>

@@ -15,11 +15,11 @@ public sealed record NodeStatus
     /// <summary>The known leader, or none. A leader reports itself here only after applying the first entry of its term.</summary>
     public required NodeId Leader { get; init; }
 
-    /// <summary>True while a failover or a leadership transfer is under way, for a minimum election timeout at most. <see cref="Leader"/> is then
-    /// none.</summary>
+    /// <summary>True while a failover or a leadership transfer is in progress; <see cref="Leader"/> is then none. This state lasts no longer than the minimum
+    /// election timeout.</summary>
     public bool IsChangingLeader { get; init; }
 
-    /// <summary>True if there is no leader, and none is expected at once. Requests that should fail without a leader check this property.</summary>
+    /// <summary>True if there is no leader and no leader change is in progress. Use this to decide whether a request fails for lack of a leader.</summary>
     public bool IsLeaderless => Leader.IsNone && !IsChangingLeader;
 
     /// <summary>The highest log index that the node knows to be committed.</summary>
@@ -46,8 +46,8 @@ public sealed record NodeStatus
     /// <summary>True once an applied entry has permanently removed this node from the cluster.</summary>
     public bool IsRemoved => AppliedConfiguration.WasRemoved(Id);
 
-    /// <summary>The time up to which the state includes all commits, in milliseconds on the node's clock; -1 if unknown. This time bounds the staleness of
-    /// local reads.</summary>
+    /// <summary>The local state includes every write committed before this time, which bounds the staleness of local reads. In milliseconds on the node's
+    /// clock; -1 if unknown.</summary>
     public required long FreshAsOfMs { get; init; }
 
     /// <summary>How long the last 1,024 log writes took, including their syncs.</summary>
@@ -81,7 +81,7 @@ public sealed record NodeStatus
     /// <summary>Bytes of the log in memory, applied or not. This value is refreshed together with <see cref="UnappliedBytes"/>.</summary>
     public long LogMemoryBytes { get; init; }
 
-    /// <summary>Why this node last stopped leading; meaningless while it leads.</summary>
+    /// <summary>Why this node last stepped down. Ignore the value while this node is the leader.</summary>
     public StepDownReason StepDownReason { get; init; }
 
     /// <summary>The last leadership transfer that this node started; null if there was none.</summary>

@@ -6,22 +6,22 @@ namespace RaftStore.Orleans;
 /// <summary>The keys below one prefix. Names are joined with slashes, and escaped so that different names never give the same key.</summary>
 internal readonly struct Keyspace(StoreBytes prefix)
 {
-    /// <summary>A longer name is replaced by its hash. So a key fits into a request line of 32 KiB, even if every byte of its names is escaped twice.</summary>
+    /// <summary>Longer names are replaced by their hash. So a key fits a 32 KiB request line, even if every byte is escaped here and in the URL.</summary>
     private const int MaxNameBytes = 512;
 
     public StoreBytes Prefix => prefix;
 
     public KeyRange All => KeyRange.Prefix(prefix);
 
-    /// <summary>The keys below a name.</summary>
+    /// <summary>The nested keyspace with the given name.</summary>
     public Keyspace this[StoreBytes name] => new((byte[])[.. Key(name).Span, (byte)'/']);
 
-    /// <summary>The keys below a grain's type and key, which may be any bytes.</summary>
+    /// <summary>The nested keyspace of one grain. The grain's type and key may contain any bytes.</summary>
     public Keyspace Of(GrainId grain) => this[grain.Type.Value.Value][grain.Key.Value];
 
     public StoreBytes Key(StoreBytes name)
     {
-        // Latin-1 maps each byte to one character and back. No escaped name contains "%%".
+        // Latin-1 maps each byte to one character and back. "%%" marks a hash, because escaping never produces it.
         string escaped = name.Length > MaxNameBytes
             ? "%%" + Convert.ToHexString(SHA256.HashData(name.Span))
             : Encoding.Latin1.GetString(name.Span).Replace("%", "%25", StringComparison.Ordinal).Replace("/", "%2F", StringComparison.Ordinal);
@@ -30,6 +30,6 @@ internal readonly struct Keyspace(StoreBytes prefix)
 
     public bool Contains(StoreBytes key) => key.Span.StartsWith(prefix.Span);
 
-    /// <summary>The key of the same name in another keyspace.</summary>
+    /// <summary>Replaces the key's prefix with the prefix of <paramref name="target"/>.</summary>
     public StoreBytes Translate(StoreBytes key, Keyspace target) => (byte[])[.. target.Prefix.Span, .. key.Span[prefix.Length..]];
 }

@@ -4,7 +4,7 @@ using Orleans.Providers;
 using Orleans.Storage;
 using RaftStore.Orleans;
 
-// These let the configuration select a provider with "ProviderType": "RaftStore". Aspire derives the same name from RaftStoreResource.
+// Registers the providers for "ProviderType": "RaftStore" in the configuration. Aspire derives this name from the type name RaftStoreResource.
 [assembly: RegisterProvider("RaftStore", "Clustering", "Silo", typeof(ClusteringProviderBuilder))]
 [assembly: RegisterProvider("RaftStore", "Clustering", "Client", typeof(ClusteringProviderBuilder))]
 [assembly: RegisterProvider("RaftStore", "Reminders", "Silo", typeof(ReminderProviderBuilder))]

@@ -6,7 +6,7 @@ namespace RaftStore.Orleans;
 
 /// <summary>The grain state of one service, at <c>state/SERVICE/GRAIN-TYPE/GRAIN-KEY/STATE-NAME</c>. The value is the serializer's output.</summary>
 /// <remarks><see cref="InconsistentStateException"/> always means that nothing was written. A write with an unknown outcome throws another exception and
-/// keeps the old ETag. If that write was applied, the next one conflicts, and Orleans reactivates the grain from the store.</remarks>
+/// keeps the old ETag. If that write was in fact applied, the next write fails its ETag check, and Orleans reactivates the grain from the store.</remarks>
 internal sealed class RaftStoreGrainStorage(
     IRaftStoreClient client, Keyspace keys, ClusterOptions cluster, IGrainStorageSerializer serializer, IActivatorProvider activators)
     : IGrainStorage, ILifecycleParticipant<ISiloLifecycle>
@@ -25,7 +25,7 @@ internal sealed class RaftStoreGrainStorage(
             return;
         }
 
-        // The state comes first: if it cannot be deserialized, the grain must not get an ETag that lets it overwrite the stored state.
+        // Deserialize before setting the ETag. Otherwise a grain that failed to read its state could overwrite that state.
         grainState.State = RunSerializer(key, () => serializer.Deserialize<T>(stored.Value.Memory));
         (grainState.ETag, grainState.RecordExists) = (ETags.Of(stored.ModRevision), true);
     }
@@ -66,7 +66,7 @@ internal sealed class RaftStoreGrainStorage(
     public Task ClearStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
         ClearStateAsync(stateName, grainId, grainState, CancellationToken.None);
 
-    /// <summary>Reports a failure as text. Orleans cannot send its own default serializer's exceptions to the caller of the grain.</summary>
+    /// <summary>Runs the serializer. Keeps only an exception's text, because Orleans cannot send its default serializer's exceptions to callers.</summary>
     private static T RunSerializer<T>(StoreBytes key, Func<T> conversion)
     {
         try

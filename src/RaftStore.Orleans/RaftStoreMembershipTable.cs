@@ -2,11 +2,11 @@ using Orleans.Configuration;
 
 namespace RaftStore.Orleans;
 
-/// <summary>The membership table of one Orleans cluster. One listing reads it, and one transaction changes a row and the version.</summary>
+/// <summary>The membership table of one Orleans cluster. A read lists the whole table. A write updates a row and the version in one transaction.</summary>
 /// <remarks><code>
 /// clusters/SERVICE/CLUSTER/version              the table's version; a missing key is version 0
 /// clusters/SERVICE/CLUSTER/silos/ADDRESS        a SiloRow
-/// clusters/SERVICE/CLUSTER/heartbeats/ADDRESS   the silo's last heartbeat. It has its own key, so that it changes no ETag
+/// clusters/SERVICE/CLUSTER/heartbeats/ADDRESS   the silo's last heartbeat; a separate key, so that heartbeats do not change the row's ETag
 /// </code></remarks>
 internal sealed class RaftStoreMembershipTable : IMembershipTable
 {
@@ -52,14 +52,14 @@ internal sealed class RaftStoreMembershipTable : IMembershipTable
         await _client.PutAsync(key, entry.IAmAliveTime, RowJson.Default.DateTime, cancellationToken).ForOrleans(key);
     }
 
-    /// <summary>Deletes the dead silos without a start, heartbeat or vote since <paramref name="beforeDate"/>. The table's version does not change.</summary>
+    /// <summary>Deletes dead silos last updated (start, heartbeat or vote) before <paramref name="beforeDate"/>. Keeps the table's version.</summary>
     public async Task CleanupDefunctSiloEntriesAsync(DateTimeOffset beforeDate, CancellationToken cancellationToken = default)
     {
         Dictionary<StoreBytes, StoreEntry> table = await ListAsync(cancellationToken).ConfigureAwait(false);
         IEnumerable<StoreBytes> defunct = Parse(table).Members.Select(member => member.Item1)
             .Where(silo => silo.Status == SiloStatus.Dead && LastUpdate(silo) < beforeDate.UtcDateTime).Select(silo => RowKey(silo.SiloAddress));
 
-        // A silo that was paused for long can send a heartbeat after its row was deleted.
+        // Also delete heartbeats without a row. After a long pause, a silo can write a heartbeat although its row was deleted.
         IEnumerable<StoreBytes> orphaned = table.Keys.Where(_heartbeats.Contains).Select(key => _heartbeats.Translate(key, _silos))
             .Where(row => !table.ContainsKey(row));
 
@@ -76,7 +76,7 @@ internal sealed class RaftStoreMembershipTable : IMembershipTable
     public async Task DeleteMembershipTableEntriesAsync(string clusterId, CancellationToken cancellationToken = default) =>
         await _client.DeleteRangeAsync(_clusters[clusterId].All, options: null, cancellationToken).ForOrleans(_clusters[clusterId].Prefix);
 
-    // These eight are obsolete, but the interface still requires them.
+    // The following methods are obsolete, but the interface still requires them.
     Task IMembershipTable.InitializeMembershipTable(bool tryInitTableVersion) => InitializeMembershipTableAsync(tryInitTableVersion);
 
     Task<MembershipTableData> IMembershipTable.ReadAll() => ReadAllAsync();

@@ -1,8 +1,8 @@
 namespace RaftStore.Orleans;
 
-/// <summary>A provider's call to the store failed. Unlike <see cref="RaftStoreException"/>, Orleans can send this exception to the caller of a grain.</summary>
+/// <summary>A provider's call to the store failed. Orleans can send this exception to a grain's caller, but not a <see cref="RaftStoreException"/>.</summary>
 /// <param name="code">What went wrong.</param>
-/// <param name="outcome">What the call did to the store.</param>
+/// <param name="outcome">Whether the write was applied.</param>
 /// <param name="message">What went wrong, in one line.</param>
 [GenerateSerializer]
 [Alias("RaftStore.Orleans.RaftStoreProviderException")]

@@ -19,7 +19,7 @@ internal sealed class RaftStoreReminderTable(IRaftStoreClient client, Keyspace k
 
     public Task<ReminderTableData> ReadRows(GrainId grainId, CancellationToken cancellationToken) => ListAsync([KeysOf(grainId).All], cancellationToken);
 
-    /// <summary>Reads the hashes after <paramref name="begin"/>, up to and including <paramref name="end"/>. Equal bounds mean the whole ring.</summary>
+    /// <summary>Reads the reminders whose grain hash is in (<paramref name="begin"/>, <paramref name="end"/>]. Equal bounds select all.</summary>
     public Task<ReminderTableData> ReadRows(uint begin, uint end, CancellationToken cancellationToken)
     {
         (StoreBytes from, StoreBytes to) = (KeysOf(begin).All.End, KeysOf(end).All.End);
@@ -27,7 +27,7 @@ internal sealed class RaftStoreReminderTable(IRaftStoreClient client, Keyspace k
             begin < end ? [KeyRange.Between(from, to)] : [KeyRange.Between(from, _table.All.End), KeyRange.Between(_table.Prefix, to)], cancellationToken);
     }
 
-    /// <summary>Replaces the reminder whatever its ETag, as <c>RegisterOrUpdateReminder</c> requires.</summary>
+    /// <summary>Writes the reminder without checking its ETag, as <c>RegisterOrUpdateReminder</c> requires.</summary>
     public async Task<string?> UpsertRow(ReminderEntry entry, CancellationToken cancellationToken)
     {
         StoreBytes key = KeysOf(entry.GrainId).Key(entry.ReminderName);

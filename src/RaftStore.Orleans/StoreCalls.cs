@@ -3,16 +3,16 @@ using System.Runtime.CompilerServices;
 
 namespace RaftStore.Orleans;
 
-/// <summary>What all providers' calls to the store have in common.</summary>
+/// <summary>Error handling for the providers' calls to the store.</summary>
 [SuppressMessage("Usage", "VSTHRD003", Justification = "The caller has just started the task that it passes.")]
 internal static class StoreCalls
 {
     /// <summary>Awaits a call, and translates its exception. Orleans cannot serialize the client's exceptions, not even as inner exceptions: the caller of
     /// the grain would see only a serialization error.</summary>
-    /// <param name="key">The key or prefix, for the message.</param>
+    /// <param name="key">The key or prefix, for the error message.</param>
     public static ConfiguredTaskAwaitable<T> ForOrleans<T>(this Task<T> call, StoreBytes key) => TranslateAsync(call, key).ConfigureAwait(false);
 
-    /// <summary>Fails the start if the store refuses this client. An outage does not fail the start, because it may be over before Orleans gives up.</summary>
+    /// <summary>Fails startup if the store denies this client access. Ignores transient errors, because the store may recover while Orleans retries.</summary>
     public static async Task CheckAccessAsync(this IRaftStoreClient client, Keyspace keys, CancellationToken cancellationToken)
     {
         try
@@ -21,7 +21,7 @@ internal static class StoreCalls
         }
         catch (RaftStoreException e) when (e.IsTransient)
         {
-            // The client has logged the outage.
+            // Ignore the error; the client has already logged it.
         }
         catch (RaftStoreException e)
         {

@@ -3,7 +3,7 @@ namespace RaftStore.Raft;
 /// <summary>Whether a node has log space and memory left. Followers report it in every heartbeat response.</summary>
 /// <param name="InLog">True if the node's log has space for entries of all kinds. If false, only a small reserve is left for commands that free space, such as
 /// deletions.</param>
-/// <param name="InMemory">True if the node's process has memory for a growing state.</param>
+/// <param name="InMemory">True if the node's process has enough memory to store more data.</param>
 public readonly record struct Capacity(bool InLog, bool InMemory)
 {
     /// <summary>The node has enough log space and enough memory.</summary>

@@ -28,7 +28,7 @@ public static class Invariant
         }
     }
 
-    /// <summary>Builds the message of a broken rule, and does nothing if the rule holds.</summary>
+    /// <summary>An interpolated string handler that formats the message only if the check fails.</summary>
     [InterpolatedStringHandler]
     public ref struct Message
     {

@@ -44,7 +44,7 @@ public sealed class RaftOptions
     /// round trip. The default allows 10,000 messages per second to a follower that is 100 ms away.</summary>
     public int MaxInflightMessages { get; init; } = 1024;
 
-    /// <summary>Maximum number of reads waiting for confirmation in the core. One such read may serve any number of callers.</summary>
+    /// <summary>Maximum number of ReadIndex requests waiting for confirmation. Any number of client reads can share one request.</summary>
     public int MaxPendingReads { get; init; } = 4096;
 
     internal void Validate()

@@ -8,7 +8,7 @@ public static class SeedBatchRunner
     private const int ProgressEvery = 20;
 
     /// <summary>Runs <paramref name="count"/> seeds, starting with <paramref name="first"/>, on all cores, with one thread per run.</summary>
-    /// <param name="output">Receives the broken rules, how often each coverage point was reached, and the verdict as the last line.</param>
+    /// <param name="output">Receives the report: the broken rules, the count of each coverage point, and finally the verdict.</param>
     /// <param name="progress">Receives periodic progress lines.</param>
     /// <param name="replay">The command that replays a seed; the seed is appended to it.</param>
     /// <returns>0 on success; 6 if a seed broke a rule, or if a batch of at least <see cref="CoveragePoints.MinSeeds"/> runs missed a coverage point.</returns>
@@ -29,7 +29,7 @@ public static class SeedBatchRunner
         ulong done = 0;
         long virtualMs = 0;
 
-        // Limit the parallelism. On a busy machine, the thread pool would keep adding runs, and each run takes memory.
+        // Limit the parallelism. Otherwise the thread pool would start more and more runs on a busy machine, and each run takes memory.
         ParallelOptions perCore = new() { MaxDegreeOfParallelism = Environment.ProcessorCount, CancellationToken = cancellationToken };
         Parallel.For((long)first, (long)(first + count), perCore, seed =>
         {

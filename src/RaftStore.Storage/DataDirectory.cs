@@ -31,7 +31,7 @@ public sealed record NodeIdentity(ClusterId Cluster, NodeId Node, string Name, B
     /// <summary>The newest rules version that this node supported at bootstrap; 0 if the node joined later, was restored, or predates this field.</summary>
     public int BootstrapRulesVersion { get; init; }
 
-    /// <summary>True if the node joined as a read replica. It stays one for as long as it has this identity.</summary>
+    /// <summary>True if the node joined as a read replica. The role is fixed for the lifetime of this identity.</summary>
     public bool IsReadReplica => InitialMembers.IsReadReplica(Node);
 }
 
@@ -48,7 +48,7 @@ public sealed class DataDirectory : IDisposable
     /// <summary>The length of the instance id file: sixteen digits and a line feed.</summary>
     private const int InstanceBytes = 17;
 
-    /// <summary>A freshly formatted ext4 volume contains this directory. A volume with nothing else on it counts as empty.</summary>
+    /// <summary>A freshly formatted ext4 volume contains this directory. It is ignored when checking whether the volume is empty.</summary>
     private const string LostAndFound = "lost+found";
 
     /// <summary>Errors that mean a wrong path, not a broken disk.</summary>

@@ -11,7 +11,7 @@ namespace RaftStore.Testing;
 [SuppressMessage("Usage", "CA2213", Justification = "Calls may race with disposal, and neither object holds a handle.")]
 public sealed class RaftStoreTestCluster : IAsyncDisposable
 {
-    /// <summary>Ends a wait that would never end, such as for a leader without a quorum. Even a busy machine needs only seconds.</summary>
+    /// <summary>The timeout for every wait, such as for a leader. Even on a busy machine, a successful wait takes only seconds.</summary>
     private static readonly TimeSpan Deadline = TimeSpan.FromMinutes(1);
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(10);
@@ -119,9 +119,9 @@ public sealed class RaftStoreTestCluster : IAsyncDisposable
         return leader!;
     }
 
-    /// <summary>Drops all messages between these nodes and the others, until <see cref="Heal"/>. One node alone is isolated. Earlier partitions remain.
+    /// <summary>Drops all messages between these nodes and the others, until <see cref="Heal"/>. Pass a single node to isolate it. Earlier partitions remain.
     /// Clients still reach every node.</summary>
-    /// <exception cref="ArgumentException">No node is given, or a node of another cluster.</exception>
+    /// <exception cref="ArgumentException">No node is given, or a node belongs to another cluster.</exception>
     public void Partition(params IEnumerable<RaftStoreTestNode> nodes)
     {
         RaftStoreTestNode[] side = [.. nodes];
@@ -176,7 +176,7 @@ public sealed class RaftStoreTestCluster : IAsyncDisposable
         }
     }
 
-    /// <summary>Runs starts and stops one at a time. So when a node starts inside a partition, every other running node already drops its messages.</summary>
+    /// <summary>Serializes node starts and stops. This ensures that a partition is in effect on all running nodes before another node starts.</summary>
     internal async Task InTurnAsync(Func<Task> change)
     {
         await _turn.WaitAsync().ConfigureAwait(false);
@@ -190,7 +190,7 @@ public sealed class RaftStoreTestCluster : IAsyncDisposable
         }
     }
 
-    /// <summary>Tells every node whose messages to drop.</summary>
+    /// <summary>Gives each node the list of peers whose messages it must drop.</summary>
     internal void ApplyFaults()
     {
         lock (_gate)

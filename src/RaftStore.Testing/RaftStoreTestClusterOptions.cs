@@ -12,8 +12,8 @@ public sealed class RaftStoreTestClusterOptions
     /// <summary>The zones, which the nodes get in turn: with five nodes, <c>{ "a", "b", "c" }</c> puts n1 and n4 into zone a. Empty by default.</summary>
     public IList<string> Zones { get; } = [];
 
-    /// <summary>The flags of <c>raftstore</c> for every node, by their names without the dashes: <c>["request-timeout"] = "2s"</c>. Two are set already: an
-    /// election starts after 0.5 to 1 s without a leader, and each node may use 256 MiB. The cluster itself sets names and addresses.</summary>
+    /// <summary>The flags of <c>raftstore</c> for every node, by their names without the dashes: <c>["request-timeout"] = "2s"</c>. By default, an election
+    /// starts after 0.5 to 1 s without a leader, and each node may use 256 MiB. Names and addresses are assigned by the cluster.</summary>
     public IDictionary<string, string> Flags { get; } = new Dictionary<string, string> { ["election-timeout-min"] = "500ms", ["max-memory"] = "256MiB" };
 
     /// <summary>Receives the logs of all nodes; by default nothing is logged. The loggers must not block.</summary>

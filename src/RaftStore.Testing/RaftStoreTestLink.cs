@@ -4,7 +4,7 @@ using RaftStore.Testing.Network;
 namespace RaftStore.Testing;
 
 /// <summary>The network between some clients and the cluster. Cut it to see how your code handles the loss of a lock or of leadership. Thread-safe.</summary>
-/// <remarks>The link carries every connection of its clients, also to nodes that they learn of later. Other clients are not affected.</remarks>
+/// <remarks>An attached client uses the link for all connections, including those to nodes that it discovers later. Other clients are not affected.</remarks>
 public sealed class RaftStoreTestLink
 {
     private readonly Valve _valve = new();

@@ -12,7 +12,7 @@ namespace RaftStore.Testing;
 /// <summary>One node of a <see cref="RaftStoreTestCluster"/>. Its address and its data outlast a restart. Thread-safe.</summary>
 public sealed class RaftStoreTestNode
 {
-    /// <summary>How long a node that claims to lead may take to prove it, before the other nodes are asked.</summary>
+    /// <summary>How long to wait for a node to confirm its leadership before trying the other nodes.</summary>
     private const int ConfirmTimeoutMs = 500;
 
     private readonly RaftStoreTestCluster _cluster;
@@ -74,8 +74,8 @@ public sealed class RaftStoreTestNode
         await StartAsync(CancellationToken.None).ConfigureAwait(false);
     });
 
-    /// <summary>Makes the node silent, like a machine that hangs. It accepts connections and keeps them open, but nothing passes between it and its clients
-    /// or the other nodes. Unlike in a suspended process, its timers keep running.</summary>
+    /// <summary>Makes the node unresponsive, like a machine that hangs. It accepts connections and keeps them open, but nothing passes between it and its
+    /// clients or the other nodes. The node's timers keep running.</summary>
     /// <exception cref="InvalidOperationException">The node is down.</exception>
     public void Freeze()
     {
@@ -93,7 +93,7 @@ public sealed class RaftStoreTestNode
 
     /// <summary>Waits until the node has caught up with a leader.</summary>
     /// <exception cref="InvalidOperationException">The node is down.</exception>
-    /// <exception cref="TimeoutException">That did not happen within a minute.</exception>
+    /// <exception cref="TimeoutException">The node did not catch up within a minute.</exception>
     public Task WaitUntilReadyAsync(CancellationToken cancellationToken = default) =>
         RaftStoreTestCluster.WithinDeadlineAsync($"The node {Name} did not become ready", Running.Server.WaitUntilReadyAsync, cancellationToken);
 
@@ -132,7 +132,7 @@ public sealed class RaftStoreTestNode
         }
         else
         {
-            // Clients go first, so that none of them gets the error response of a failing node.
+            // Disconnect the clients first, so that they see a closed connection instead of an error response.
             instance.Relay.Dispose();
             instance.Host.Fail(new OperationCanceledException("The test killed this node."));
         }

@@ -14,17 +14,17 @@ namespace RaftStore.Verification;
 /// <item>For each key, some order respects real time, explains the responses and agrees with the revisions. Writes are ordered by revision, and a response at
 /// revision S comes after all writes up to S and before all later writes. A range read at S counts as a read at S of every key in its bounds, whether or not
 /// the response includes the key.</item>
-/// <item>Across all keys, a request's revision is at least that of any response received before the request was sent. For a write, the revision is strictly
-/// higher. No two operations create the same revision.</item>
+/// <item>Across all keys, revisions respect real time: a request sent after a response at revision S gets at least S. A write gets a revision above S. No two
+/// operations create the same revision.</item>
 /// </list>
 /// <para>If both checks pass, a valid order exists: sort all operations by revision, and at equal revisions put the write first and order the rest by time.
 /// This order respects real time by (2), and each key goes through the states found in (1). If either check fails, no order agrees with the revisions in the
 /// responses. A key's state at S is known without a search if all its applied writes have known revisions, and no deletion has an unknown outcome. Ranges are
 /// then compared with that state directly.</para>
 /// <para><b>What is not checked.</b> Operations without a revision are only checked key by key. If a write has an unknown outcome and no client saw its value,
-/// the checker does not verify that there is an unused revision that the write could have created. The checker allows a range deletion with an unknown outcome
-/// to take effect on only some of its keys. A conditional deletion with an unknown outcome counts as unconditional if its expected revision matches no known
-/// write. A rejected historical read proves nothing. Key versions and leases are ignored. A client's own requests are ordered only by their times.</para>
+/// the checker does not verify that a free revision exists for that write. The checker allows a range deletion with an unknown outcome to take effect on only
+/// some of its keys. A conditional deletion with an unknown outcome counts as unconditional if its expected revision matches no known write. A rejected
+/// historical read proves nothing. Key versions and leases are ignored. A client's own requests are ordered only by their times.</para>
 /// </remarks>
 public static class LinearizabilityChecker
 {

@@ -32,7 +32,7 @@ internal sealed partial class ProcessTuning : IProcessTuning
 
     private double _requests;
 
-    /// <summary>True while the load calls for SCHED_BATCH.</summary>
+    /// <summary>True while the load is high enough to benefit from SCHED_BATCH.</summary>
     public bool IsBatch { get; private set; }
 
     // There may be memory for only one copy of the store, and the garbage collector might free the discarded copy too late.

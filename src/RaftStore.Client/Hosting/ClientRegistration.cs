@@ -8,7 +8,7 @@ using OpenTelemetry.Trace;
 
 namespace RaftStore.Client.Hosting;
 
-/// <summary>One client in a service collection. Its options are the named options of its key, and this object validates them at startup.</summary>
+/// <summary>One client in a service collection. Its options are named after its service key. This object validates them at startup.</summary>
 /// <param name="Key">The service key; null for the default client.</param>
 /// <param name="ConnectionName">The name in the configuration; null if the options come from code.</param>
 internal sealed record ClientRegistration(string? Key, string? ConnectionName) : IValidateOptions<RaftStoreClientOptions>
@@ -17,7 +17,7 @@ internal sealed record ClientRegistration(string? Key, string? ConnectionName) :
 
     public void AddTo(IServiceCollection services, RaftStoreClientSettings settings, Action<RaftStoreClientOptions> configure)
     {
-        // Otherwise the options of both would be merged, and one cluster would get the other's password.
+        // Reject a duplicate key. The two clients' options would be merged, and one cluster would get the other's password.
         if (services.Any(service => !service.IsKeyedService && service.ImplementationInstance is ClientRegistration other && other.Key == Key))
         {
             throw new InvalidOperationException(

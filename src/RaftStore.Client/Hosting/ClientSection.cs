@@ -67,7 +67,7 @@ internal static class ClientSection
 
     private static void Read<T>(IConfiguration configuration, string name, Dictionary<string, Action<T, string>> setters, T target)
     {
-        // A child of the shared section that has no value is the section of one client. An array, such as of endpoints, is a mistake.
+        // Skip subsections, which configure individual clients. Keep arrays (of endpoints, for example), so that they are reported as errors.
         IEnumerable<IConfigurationSection> shared = configuration.GetSection(Path).GetChildren()
             .Where(child => child.Value is not null || child.GetSection("0").Exists());
         foreach (IConfigurationSection entry in shared.Concat(configuration.GetSection($"{Path}:{name}").GetChildren()))

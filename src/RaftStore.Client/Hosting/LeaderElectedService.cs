@@ -11,15 +11,15 @@ internal sealed class LeaderElectedService(
     /// <summary>How often a service that does not stop is logged.</summary>
     private static readonly TimeSpan OverdueInterval = TimeSpan.FromSeconds(5);
 
-    // The client is created before this service, so the container disposes of it afterwards.
+    // The container disposes of services in reverse order of creation, so the client outlives this service.
     private readonly IRaftStoreClient _client = services.GetRaftStoreClient(options.ClientKey);
     private readonly ILogger _log = services.GetRequiredService<ILogger<LeaderElectedService>>();
     private readonly TimeProvider _time = services.GetService<TimeProvider>() ?? TimeProvider.System;
 
-    /// <summary>Cancelled when the host no longer waits. Not disposed of, because a term may outlast this object.</summary>
+    /// <summary>Cancelled when the host stops waiting for the service to stop. Never disposed of, because a term may outlast this object.</summary>
     private readonly CancellationTokenSource _hostGaveUp = new();
 
-    /// <summary>The leadership, while the application's service may run.</summary>
+    /// <summary>The current leadership; null unless the application's service may be running.</summary>
     private ILeadership? _active;
 
     public override async Task StopAsync(CancellationToken cancellationToken)
@@ -67,7 +67,7 @@ internal sealed class LeaderElectedService(
         LeaderLog.Elected(_log, name, leadership.Fence.Token);
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(leadership.Lost, shutdown);
 
-        // A BackgroundService links its stopping token to the token of StartAsync. So a loss cancels it directly, without waiting for this method.
+        // A BackgroundService links its stopping token to the token of StartAsync. So losing leadership stops the service without this method's help.
         using CancellationTokenSource abort = CancellationTokenSource.CreateLinkedTokenSource(leadership.Lost);
         using ITimer overdue = _time.CreateTimer(_ => LeaderLog.StopOverdue(_log, name), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         using CancellationTokenRegistration arming = ended.Token.Register(() => overdue.Change(OverdueInterval, OverdueInterval));
@@ -109,7 +109,7 @@ internal sealed class LeaderElectedService(
         // The linked token may be cancelled a moment after its sources.
         bool IsOver() => ended.IsCancellationRequested || shutdown.IsCancellationRequested || leadership.Lost.IsCancellationRequested;
 
-        // A failed step does not skip the later ones. Each runs on the thread pool, so the application's code never blocks the thread that signals a loss.
+        // Later steps run even if this one fails. Steps run on the thread pool, so application code never blocks the thread that signals lost leadership.
         async Task StepAsync(Func<Task?> step)
         {
             try
@@ -152,7 +152,7 @@ internal sealed class LeaderElectedService(
         await Task.Delay(Timeout.Infinite, ended).ConfigureAwait(false);
     }
 
-    /// <summary>The host disposes of the client next, which would resign while the service still runs. Expiry gives the process one TTL to exit.</summary>
+    /// <summary>Lets the lease expire, which gives the process one TTL to exit. Otherwise the client's disposal would resign while the service runs.</summary>
     private void GiveUp()
     {
         if (Interlocked.Exchange(ref _active, null) is { } leadership)

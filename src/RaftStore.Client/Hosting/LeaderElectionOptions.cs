@@ -9,7 +9,7 @@ public sealed class LeaderElectionOptions
     private const int MaxIdentityBytes = 900;
 
     /// <summary>How long the other instances wait after the leader dies or is cut off; at least a second. The default is 10 seconds. With less than 3
-    /// seconds, the election of a new store leader may end the term.</summary>
+    /// seconds, this instance may lose its leadership when the cluster elects a new Raft leader.</summary>
     public TimeSpan Ttl { get; set; } = TimeSpan.FromSeconds(10);
 
     /// <summary>How long this instance waits before it campaigns again, after the service or the campaign failed; 2 seconds by default.</summary>

@@ -19,8 +19,8 @@ public sealed class LeaderTerm
     /// <summary>The id of the term's lease. Keys written under it are deleted when the term ends.</summary>
     public long Lease => Leadership.Lease;
 
-    /// <summary>Cancelled before another instance can become the leader. Reading this property checks the clock, so read it again before each action that
-    /// cannot be fenced: after a pause of the process, it is cancelled sooner than the service's stopping token.</summary>
+    /// <summary>Cancelled before another instance can become the leader. Read this property again before each action that cannot be fenced. Each read checks
+    /// the clock, so it detects expiry after a process pause sooner than the service's stopping token does.</summary>
     public CancellationToken Lost => Leadership.Lost;
 
     private ILockHandle Leadership => _leadership ?? throw new InvalidOperationException(

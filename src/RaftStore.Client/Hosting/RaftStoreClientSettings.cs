@@ -9,9 +9,9 @@ public sealed class RaftStoreClientSettings
     /// <summary>How long the health check waits for the cluster. The default of 5 seconds outlasts an election.</summary>
     public TimeSpan HealthCheckTimeout { get; set; } = TimeSpan.FromSeconds(5);
 
-    /// <summary>Does not subscribe the application's OpenTelemetry to the client's traces. All clients share one source, so set this for all.</summary>
+    /// <summary>Whether to leave the client's traces out of OpenTelemetry. Clients share one activity source, so set this on every client.</summary>
     public bool DisableTracing { get; set; }
 
-    /// <summary>Does not subscribe the application's OpenTelemetry to the client's metrics. All clients share one meter, so set this for all.</summary>
+    /// <summary>Whether to leave the client's metrics out of OpenTelemetry. Clients share one meter, so set this on every client.</summary>
     public bool DisableMetrics { get; set; }
 }

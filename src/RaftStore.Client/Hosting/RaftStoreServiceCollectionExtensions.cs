@@ -55,11 +55,11 @@ public static class RaftStoreServiceCollectionExtensions
     /// <summary>Runs a hosted service on one instance of the application at a time: the one that wins the election. The host starts at once, even while the
     /// store is down.</summary>
     /// <remarks>
-    /// <para>Each term has a new service in a new scope. Its constructor can take the <see cref="LeaderTerm"/>, whose fence belongs on every write.</para>
+    /// <para>Each term creates the service in a new scope. Inject the <see cref="LeaderTerm"/> into it, and send the term's fence with every write.</para>
     /// <para>If leadership is lost, the service is told to stop 5% of the TTL before another instance can win, and this instance campaigns again. At
     /// shutdown, the service is stopped and disposed of before this instance resigns.</para>
     /// <para>If the service throws, this instance stops it, resigns, and campaigns again after a delay; the host keeps running. If the service just returns,
-    /// this instance remains the leader. If it does not stop, errors are logged, and this instance neither resigns nor campaigns.</para>
+    /// this instance remains the leader. If the service ignores a request to stop, this instance logs errors, and neither resigns nor campaigns.</para>
     /// </remarks>
     /// <typeparam name="TService">The service. Do not also add it with <c>AddHostedService</c>.</typeparam>
     /// <param name="services">The services.</param>

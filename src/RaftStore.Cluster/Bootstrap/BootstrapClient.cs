@@ -10,7 +10,7 @@ namespace RaftStore.Cluster.Bootstrap;
 
 /// <summary>Sends and receives the messages of <see cref="BootstrapProtocol"/> over the peer port, and makes identities durable. Each initial member exchanges
 /// statuses with all other initial members, periodically and after every change. Once its cluster is formed, a node opens no connections but still responds, so
-/// that a restarted peer can learn that the bootstrap is complete. A node that lost its disk learns that it must not rejoin.</summary>
+/// that a restarted peer can learn that the bootstrap is complete. The response also tells a peer that lost its disk not to rejoin.</summary>
 internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
 {
     /// <summary>Time between two exchanges with an initial member if nothing changes, in milliseconds.</summary>
@@ -43,7 +43,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
     private string _loggedDetail = "";
     private long _loggedMs = long.MinValue;
 
-    /// <summary>Creates the client. The client responds at once, but connects to other nodes only after <see cref="Start"/>.</summary>
+    /// <summary>Creates the client. It serves incoming requests immediately, but opens no connections until <see cref="Start"/>.</summary>
     /// <param name="self">This node; it may have no id yet.</param>
     /// <param name="initialMembers">The initial members. If the cluster is already formed, pass its members.</param>
     /// <param name="identity">The identity on disk.</param>
@@ -77,7 +77,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
         }
     }
 
-    /// <summary>The other initial members if any of them belongs to a formed cluster; otherwise an empty list.</summary>
+    /// <summary>The other initial members. Empty unless at least one of them belongs to a formed cluster.</summary>
     public IReadOnlyList<Member> OthersIfFormed
     {
         get
@@ -94,7 +94,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
 
     /// <summary>Runs the protocol steps that need no peer, and starts connecting to the other initial members.</summary>
     /// <param name="onCompleted">Called once, with <see cref="BootstrapAction.Formed"/> or <see cref="BootstrapAction.Stop"/>. It must not block.</param>
-    /// <param name="onFailed">Called instead if an identity could not be made durable. It must not block.</param>
+    /// <param name="onFailed">Called instead of <paramref name="onCompleted"/> if the identity cannot be written to disk. It must not block.</param>
     public void Start(Action<BootstrapStep> onCompleted, Action<StorageException> onFailed)
     {
         lock (_gate)
@@ -159,7 +159,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
         }
     }
 
-    /// <summary>A random id whose first hexadecimal digit is not 0. This makes kvctl show the same cluster id as etcdctl, which omits leading zeros.</summary>
+    /// <summary>A random id whose first hexadecimal digit is not 0. etcdctl omits leading zeros, but must print the same cluster id as kvctl.</summary>
     private static ulong NextRandom() => BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong))) | (1UL << 60);
 
     private BootstrapStatus Respond(BootstrapStatus status)
@@ -303,7 +303,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
     }
 
     /// <summary>Sends this node's status, receives the peer's status, and waits until it is time for the next exchange.</summary>
-    /// <returns>True if the other side now knows that this node is formed or stopping, so no more exchanges are needed.</returns>
+    /// <returns>True after the last exchange, which tells the peer that this node has formed its cluster or is stopping.</returns>
     private bool ExchangeOnce(PeerSocket socket, Member other)
     {
         byte[] frame;

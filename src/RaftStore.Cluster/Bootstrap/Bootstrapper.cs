@@ -40,7 +40,7 @@ internal sealed class Bootstrapper : IDisposable
     /// <param name="identity">The identity in the data directory; null if the directory is empty.</param>
     /// <param name="initialMembers">The list from <c>--cluster</c>, or this node alone.</param>
     /// <param name="network">The limits, sockets and log of the peer connections.</param>
-    /// <param name="run">Called with the durable identity once this node belongs to a cluster; it may block.</param>
+    /// <param name="run">Runs the node. Called once the node belongs to a cluster and its identity is on disk. The callback may block.</param>
     /// <param name="fail">Called if this node can never belong to a cluster.</param>
     public Bootstrapper(ServerSettings settings, DataDirectory directory, NodeIdentity? identity, Configuration initialMembers, PeerNetwork network,
         ILogger log, Action<NodeIdentity> run, Action<Exception> fail)

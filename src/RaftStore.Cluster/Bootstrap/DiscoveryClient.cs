@@ -13,7 +13,7 @@ internal sealed class DiscoveryClient : IDisposable
     /// time.</summary>
     private const int PauseMs = 1000;
 
-    /// <summary>Time between two rounds once this node has a cluster, in milliseconds. This pause is longer because a member may be down for days.</summary>
+    /// <summary>Time between two rounds once this node has a cluster, in milliseconds. The interval is long, because a member may be down for days.</summary>
     private const int SettledPauseMs = 5000;
 
     /// <summary>Timeout for a response, in milliseconds. All nodes are probed in parallel.</summary>
@@ -59,7 +59,7 @@ internal sealed class DiscoveryClient : IDisposable
     public string Detail => _detail;
 
     /// <summary>Starts probing.</summary>
-    /// <param name="conclude">Called with every step, on the client's thread, until <see cref="Settle"/>; null if this node already has a
+    /// <param name="conclude">Receives each discovery step on the client's thread, until <see cref="Settle"/> is called. Null if this node already has a
     /// cluster.</param>
     public void Start(Action<DiscoveryStep>? conclude)
     {
@@ -171,7 +171,7 @@ internal sealed class DiscoveryClient : IDisposable
             thread.Start();
         }
 
-        // The connect and the response have separate timeouts. Only a hanging DNS lookup can exceed their sum.
+        // A probe has two timeouts: one to connect, and one for the response. It takes longer than both together only if a DNS lookup hangs.
         long deadlineMs = Environment.TickCount64 + (2 * ResponseTimeoutMs);
         foreach (Thread thread in threads)
         {

@@ -103,15 +103,14 @@ internal sealed class JoinClient : IDisposable
                 return Read(text);
             }
 
-            // Do not repeat the detail of a "not ready" error: it may say that the responder is waiting for this node, which would be confusing in this node's
-            // status.
+            // Keep the detail of a "not ready" error out of this node's status. It may say that the other node is waiting for this one, which is confusing.
             ProblemResponse? problem = ReadProblem(text);
             string reason = problem?.Type == ErrorTypes.NotReady ? "it is not in a cluster yet, or has no leader"
                 : problem?.Detail ?? $"it responded with status {(int)response.StatusCode}";
 
             if (response.StatusCode == HttpStatusCode.BadRequest && _sendsPlacement && !_settings.IsReadReplica)
             {
-                // An older build refuses fields that it does not know. This node publishes them after the upgrade.
+                // Older builds reject the zone and the leader priority, so retry without them. This node publishes both once the cluster is upgraded.
                 _sendsPlacement = false;
                 return null;
             }

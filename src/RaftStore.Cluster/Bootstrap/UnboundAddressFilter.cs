@@ -17,7 +17,7 @@ internal static class UnboundAddressFilter
             .Where(address => address.AddressFamily != bound.AddressFamily && !address.IsIPv6LinkLocal).Take(MaxCount).Select(address => $"{address}")]
         : [];
 
-    /// <summary>Removes failed probes from a round's results if a node has reported the probed address as unbound.</summary>
+    /// <summary>Removes a failed probe from the results if a node has reported that it does not listen on the probed address.</summary>
     public static ProbeResult[] Exclude(ProbeResult[] results, IEnumerable<string> own)
     {
         HashSet<string> unserved = [.. own, .. results.SelectMany(result => result.Node?.UnboundAddresses ?? [])];

@@ -6,7 +6,7 @@ namespace RaftStore.Cluster.Faults;
 
 /// <summary>Injects faults into one node: it drops or delays frames to and from other members, slows down log writes, or changes the speed of the clock. The
 /// injector wraps the node's interfaces, so the node is unaware of the faults.</summary>
-/// <remarks>Except after <see cref="Reset"/>, connections stay open, so the peer sees only silence, as in a network partition.</remarks>
+/// <remarks>Connections stay open, so the peer sees only silence, as in a network partition. Only <see cref="Reset"/> closes them.</remarks>
 internal sealed class FaultInjector : IDisposable
 {
     private readonly Lock _gate = new();
@@ -21,7 +21,7 @@ internal sealed class FaultInjector : IDisposable
     private long _framesDelayed;
 
     /// <summary>Starts without faults.</summary>
-    /// <param name="meter">Counts the frames that are refused after their delay.</param>
+    /// <param name="meter">Counts delayed frames that turn out to be invalid on delivery.</param>
     public FaultInjector(NodeClock clock, PeerMeter meter, ILogger log)
     {
         _clock = clock;

@@ -95,7 +95,7 @@ internal sealed class AddressPublisher : IDisposable
 
                 AdminOutcome outcome = await _replica.ChangeMembershipAsync(change, _clock.NowMs + AttemptMs);
 
-                // The change may have been applied. The next iteration checks the configuration to find out.
+                // After any of these results, the change may have been applied. The next iteration looks for it in the configuration.
                 bool mayBeDone = outcome.Result is AdminResult.Done or AdminResult.Unchanged or AdminResult.Unknown or AdminResult.TimedOut
                     or AdminResult.NoLeader;
                 if (!mayBeDone && told != outcome.Result)

@@ -15,7 +15,7 @@ internal sealed record TimelineEvent(string Kind, long Term, NodeId Member, stri
 /// <summary>The latest elections and membership changes since this node started. One thread at a time writes; any thread may read.</summary>
 internal sealed class ClusterTimeline
 {
-    /// <summary>Enough for several rolling restarts of a large cluster, in about 25 KiB.</summary>
+    /// <summary>The number of events to keep. They take about 25 KiB, and cover several rolling restarts of a large cluster.</summary>
     internal const int MaxEvents = 256;
 
     private TimelineEvent[] _events = [];

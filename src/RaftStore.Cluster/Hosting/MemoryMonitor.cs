@@ -15,7 +15,7 @@ internal sealed class MemoryMonitor : IDisposable
 {
     private const int IntervalMs = 50;
 
-    /// <summary>The pause after a forced garbage collection, as a multiple of that collection's duration.</summary>
+    /// <summary>The minimum time between forced garbage collections, as a multiple of the last collection's duration.</summary>
     private const int PauseFactor = 10;
 
     private readonly Replica _replica;

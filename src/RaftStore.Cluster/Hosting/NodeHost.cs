@@ -89,7 +89,7 @@ internal sealed class NodeHost : IAsyncDisposable
     /// <summary>The file system that holds the data directory.</summary>
     public IFileSystem Files { get; init; } = FileSystems.Default;
 
-    /// <summary>Lets the node tune its process; null if the node does not own the process.</summary>
+    /// <summary>Controls process-wide behaviour, such as garbage collection. Null if the node is embedded in another program.</summary>
     public IProcessTuning? Tuning { get; init; }
 
     /// <summary>Receives the node's latencies. Set it before <see cref="StartAsync"/>.</summary>
@@ -181,7 +181,7 @@ internal sealed class NodeHost : IAsyncDisposable
     /// <inheritdoc cref="RunningNode.IsNewReadReplica"/>
     public bool IsNewReadReplica => Running is { IsNewReadReplica: true };
 
-    /// <summary>True if this read replica stops because it was removed while it was away. A new node on the same directory joins again.</summary>
+    /// <summary>True if this read replica is stopping because it was removed while disconnected. To rejoin, start a new node on the same directory.</summary>
     public bool WantsToRejoin { get; private set; }
 
     /// <summary>Counters of the peer connections, for metrics.</summary>
@@ -204,7 +204,7 @@ internal sealed class NodeHost : IAsyncDisposable
     /// <exception cref="IOException">The peer address cannot be bound.</exception>
     public Task StartAsync(CancellationToken cancellation) => Task.Run(Start, cancellation);
 
-    /// <summary>Advertises the bound URL if <c>--listen</c> asked for a free port. Call this method before <see cref="StartAsync"/>.</summary>
+    /// <summary>Sets the advertised URL to the bound URL if <c>--listen</c> specified port 0. Call this method before <see cref="StartAsync"/>.</summary>
     public void UseBoundUrl(string url)
     {
         if (ClientUrl.TryParse(_settings.Advertise, out ClientUrl advertised) && advertised.Endpoint.Port == 0)
@@ -398,7 +398,7 @@ internal sealed class NodeHost : IAsyncDisposable
 
         if (_settings.IsReadReplica)
         {
-            // A replica that has just applied its removal was in contact with the leader, so an operator removed it.
+            // Do not rejoin if this replica applied its own removal. It was still in contact with the leader, so an operator must have removed it.
             WantsToRejoin = Replica?.Status.IsRemoved != true && !Stopping.IsCancellationRequested;
             NodeLog.ReadReplicaRemoved(_log, source, WantsToRejoin ? "joins again" : "stops");
         }

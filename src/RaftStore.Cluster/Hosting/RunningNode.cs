@@ -52,8 +52,8 @@ internal sealed class RunningNode : IDisposable
     /// <summary>The connections to the node's peers.</summary>
     public PeerTransport Transport { get; }
 
-    /// <summary>True for a read replica that has not applied its own addition yet. Its state is older than any client could expect, and may even predate the
-    /// cluster's users.</summary>
+    /// <summary>True if this read replica has not yet applied the entry that added it to the cluster. Until then its state is too stale for clients, and may
+    /// not even contain the cluster's users.</summary>
     public bool IsNewReadReplica => Transport.Self.IsReadReplica && Replica.Status.AppliedConfiguration is var applied
         && (ReferenceEquals(applied, Identity.InitialMembers) || applied.NextId <= Identity.Node);
 
@@ -138,7 +138,7 @@ internal sealed class RunningNode : IDisposable
     }
 
     /// <summary>The addresses to try for a member that may have moved: first from the configuration, then from <c>--cluster</c>, then from DNS. A wrong address
-    /// is harmless, because the handshake checks the cluster id and both node ids. A read replica that has moved tells its address when it connects.</summary>
+    /// is harmless, because the handshake checks the cluster id and both node ids. A read replica reports its new address when it connects.</summary>
     private static List<string> AddressesOf(Member member, ServerSettings settings, Func<string, IReadOnlyList<string>> findMoved) =>
     [
         .. settings.InitialMembers

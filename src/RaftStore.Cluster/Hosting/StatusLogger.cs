@@ -7,13 +7,13 @@ using RaftStore.Node.Threads;
 
 namespace RaftStore.Cluster.Hosting;
 
-/// <summary>Logs changes of the node's status. The logger polls ten times a second, so that the event loop never waits for a log line. A short-lived role may
-/// be missed, but the new term is always logged.</summary>
+/// <summary>Logs changes of the node's status. The logger polls ten times a second, so that the event loop never waits for a log line. Polling may miss a brief
+/// role change, but the new term is always logged.</summary>
 internal sealed class StatusLogger : IDisposable
 {
     private const int IntervalMs = 100;
 
-    /// <summary>A new cluster reaches the newest rules version well within this many polls after its first election.</summary>
+    /// <summary>Polls to wait before logging that the rules version is too old for zones and leader priorities. A new cluster upgrades much sooner.</summary>
     private const int UpgradePolls = 50;
 
     private readonly Replica _replica;

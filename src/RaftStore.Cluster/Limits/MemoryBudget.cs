@@ -1,8 +1,7 @@
 namespace RaftStore.Cluster.Limits;
 
 /// <summary>Divides a node's memory, <c>--max-memory</c>, among everything that can grow. <c>docs/capacity.md</c> has the same table for operators.</summary>
-/// <remarks>The store's share is guaranteed. With a small budget, the other shares add up to more than the remaining memory; they are rarely all full at
-/// once.</remarks>
+/// <remarks>The store's share is guaranteed. A small budget overcommits the other shares, which are rarely all full at once.</remarks>
 /// <param name="totalBytes">The whole budget.</param>
 internal sealed class MemoryBudget(long totalBytes)
 {
@@ -33,10 +32,10 @@ internal sealed class MemoryBudget(long totalBytes)
     /// <summary>The memory for writes that are waiting to be proposed, in bytes.</summary>
     public long QueuedBytes => Math.Clamp(totalBytes / 16, CommandBytes, 32 << 20);
 
-    /// <summary>The memory for requests that wait in the fair queues, in bytes. Each priority level may use this much.</summary>
+    /// <summary>The memory for requests that wait in the fair queues, in bytes. The limit applies to each priority level separately.</summary>
     public long FairQueueBytes => Math.Clamp(totalBytes / 16, CommandBytes, 96 << 20);
 
-    /// <summary>Limits the memory of large gRPC requests, from their arrival until their response. One connection may take seven eighths, because an
+    /// <summary>Limits the memory of large gRPC requests, from their arrival until their response. One connection may take 7/8 of this share, because an
     /// application may send all its puts over one connection.</summary>
     public MemoryLimiter Requests { get; } = new(totalBytes / 8) { ThresholdFactor = 7 };
 

@@ -6,13 +6,13 @@ internal interface IEvictable
     /// <summary>How many bytes have been sent to the owner's client so far.</summary>
     long SentBytes { get; }
 
-    /// <summary>Closes the owner's connection, which releases its permits. Must not block.</summary>
+    /// <summary>Closes the connection, so that its permits are released. Must not block.</summary>
     void Evict();
 }
 
 /// <summary>One share of the <see cref="MemoryBudget"/>. Code that is about to hold memory for a client acquires a permit first. Thread-safe.</summary>
 /// <remarks>An owner, such as a connection, gets another permit only if it holds fewer bytes than are still free (the dynamic threshold of Choudhury and Hahne,
-/// 1998). Permits larger than a quarter of the capacity are granted in addition to the capacity, but to only one owner at a time. A stalled owner is
+/// 1998). A permit above a quarter of the capacity does not count against the capacity, but only one owner at a time may hold such permits. A stalled owner is
 /// evicted if other owners are waiting.</remarks>
 /// <param name="capacityBytes">The size of the share.</param>
 /// <param name="stallTimeoutMs">How long an <see cref="IEvictable"/> may take to send <see cref="MinProgressBytes"/> while other owners wait.</param>
@@ -20,7 +20,7 @@ internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 300
 {
     private const int MinProgressBytes = 64 << 10;
 
-    /// <summary>The stall timeout is counted in sweeps, not in clock time, so that a pause of this node does not cause evictions.</summary>
+    /// <summary>The stall timeout, as a number of periodic checks. With clock time, a pause of this process would cause evictions.</summary>
     private const int MaxStalledSweeps = 6;
 
     private readonly Lock _gate = new();
@@ -34,7 +34,7 @@ internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 300
     /// <summary>The size of the share, in bytes.</summary>
     public long CapacityBytes => capacityBytes;
 
-    /// <summary>An owner may hold this many times the bytes that are still free.</summary>
+    /// <summary>Scales the limit per owner, which is the free bytes multiplied by this factor.</summary>
     public int ThresholdFactor { get; init; } = 1;
 
     /// <summary>The largest permit, in bytes. It is large enough for two values of the maximum size (a new and a previous value), in any encoding.</summary>

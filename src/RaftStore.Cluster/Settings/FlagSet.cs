@@ -76,7 +76,7 @@ internal sealed class FlagSet
     public string? Text(string name, string placeholder, string description, string shownDefault = "none") =>
         Declare(new FlagDefinition(name, placeholder, description, shownDefault));
 
-    /// <summary>A text that may be empty, so that a template can always pass the flag; empty if the flag was not given.</summary>
+    /// <summary>Declares a text flag that defaults to empty. An empty value is allowed, so that a deployment template can always pass the flag.</summary>
     public string TextOrEmpty(string name, string placeholder, string description)
     {
         _declared.Add(new FlagDefinition(name, placeholder, description, "none"));

@@ -202,7 +202,7 @@ internal sealed record ServerSettings(FlagSet Flags)
 
     public bool ServesEtcd { get; } = Flags.Choice("etcd-api", ["on", "off"], "Whether etcd's API is served too, on the addresses of --listen.") == "on";
 
-    /// <summary>The reported etcd version. The default is the version used in the differential test.</summary>
+    /// <summary>The reported etcd version. The default is the etcd release that the differential test compares against.</summary>
     public Version EtcdVersion { get; } = Flags.Version("etcd-version", new Version(3, 5, 30),
         "The version reported to etcd's clients, for tools that require a later etcd. It changes no behaviour.");
 

@@ -346,7 +346,7 @@ internal static class SettingsLoader
                 $"--election-timeout-min ({minMs}ms) is above --election-timeout-max ({maxMs}ms): lower the first or raise the second.");
         }
 
-        // Two lost heartbeats must not depose a leader.
+        // Three heartbeats must fit in the election timeout, so that losing two does not trigger an election.
         return heartbeatMs > minMs / 3
             ? throw new SettingsException($"--heartbeat-interval {heartbeatMs}ms is too long: use at most {minMs / 3}ms, or raise --election-timeout-min.")
             : given with { HeartbeatMs = heartbeatMs, MaxElectionTimeoutMs = maxMs };

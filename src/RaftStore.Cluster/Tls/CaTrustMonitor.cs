@@ -3,7 +3,7 @@ using System.Security.Cryptography.X509Certificates;
 namespace RaftStore.Cluster.Tls;
 
 /// <summary>Notifies open connections when the remote certificate's CA is no longer trusted. Thread-safe.</summary>
-/// <param name="grace">How long such connections stay open. This gives an operator time to replace the files on every node.</param>
+/// <param name="grace">How long a connection stays open after its CA is removed. An operator needs this time to replace the certificates on every node.</param>
 internal sealed class CaTrustMonitor(TimeSpan grace)
 {
     private readonly Lock _gate = new();
@@ -26,7 +26,7 @@ internal sealed class CaTrustMonitor(TimeSpan grace)
         }
     }
 
-    /// <summary>A token that is cancelled when connections with this chain must close. For an untrusted CA, the token is already cancelled.</summary>
+    /// <summary>A token that is cancelled when connections with this chain must close. Returns a cancelled token if the CA is not trusted.</summary>
     public CancellationToken EndOf(X509Chain? chain)
     {
         lock (_gate)

@@ -11,7 +11,8 @@ internal sealed record TlsCredentials(SslStreamCertificateContext Certificate, X
 {
     public DateTime NotAfter => Certificate.TargetCertificate.NotAfter.ToUniversalTime();
 
-    /// <summary>When the first CA in the certificate's chain expires, or the last trusted CA, whichever is earlier; null if the files hold no CA.</summary>
+    /// <summary>The earlier of the first CA expiry in the certificate's chain and the last expiry among the trusted CAs; null if the files hold no
+    /// CA.</summary>
     public DateTime? CaNotAfter { get; private init; }
 
     /// <summary>The earlier of <see cref="NotAfter"/> and <see cref="CaNotAfter"/>.</summary>
@@ -44,7 +45,7 @@ internal sealed record TlsCredentials(SslStreamCertificateContext Certificate, X
     /// <summary>Accepts only certificates that one of the CAs has signed; see <see cref="TrustAnchors.FaultsOf"/>.</summary>
     public X509ChainPolicy? TrustOnlyAuthorities() => Authorities is null ? null : TrustAnchors.PolicyFor(Authorities);
 
-    /// <remarks>One expiring CA among several trusted ones does not count unless it is in the chain. It may be left over from a change of the CA.</remarks>
+    /// <remarks>A trusted CA outside the chain may be left over from a CA rotation. Its expiry is ignored if another trusted CA expires later.</remarks>
     private static DateTime? FindCaExpiry(X509Certificate2 own, X509Certificate2Collection intermediates, X509Certificate2Collection trusted)
     {
         using X509Chain chain = new() { ChainPolicy = TrustAnchors.PolicyFor(trusted) };

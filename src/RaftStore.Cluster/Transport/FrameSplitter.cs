@@ -14,7 +14,7 @@ internal sealed class FrameSplitter : IDisposable
     /// <summary>The longest frame that is received into a shared buffer (a chunk). A longer frame is received directly into its own buffer.</summary>
     public const int MaxSharedFrameBytes = 16 << 10;
 
-    /// <summary>The initial buffer size for a long frame. The buffer fits an ordinary frame: 256 KiB of entries and a header. For a longer frame, the buffer
+    /// <summary>The initial buffer size for a long frame. The buffer fits a typical frame: 256 KiB of entries and a header. For a longer frame, the buffer
     /// doubles whenever it is full, and the bytes are copied.</summary>
     public const int MaxFirstBytes = 272 << 10;
 

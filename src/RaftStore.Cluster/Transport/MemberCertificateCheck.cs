@@ -52,7 +52,7 @@ internal sealed class MemberCertificateCheck(PeerTransport transport, PeerSocket
             IEnumerable<Member> others = transport.Newest.Members.Where(member => member.Id != transport.Self.Id && !member.IsReadReplica);
             _heard = [.. others.SelectMany(member => transport.AddressesOf(member).Select(address => Ask(member, address)).OfType<Configuration>().Take(1))];
 
-            // A slow round can make a member's handshake time out. Cache the responses long enough for that member's next attempt to use them.
+            // If the probes are slow, the waiting member's handshake may time out. Cache the responses until that member has retried.
             _nextRoundMs = Environment.TickCount64 + (2 * limits.RedialMaxMs);
         }
     }

@@ -169,7 +169,7 @@ internal sealed class OutgoingConnection : IDisposable
             long connectedMs = Environment.TickCount64;
             string why = SendUntilLost(ref socket, address);
 
-            // The control channel always returns quickly. A few resets in a row must not keep heartbeats away for an election timeout.
+            // Always reset the control channel's backoff. Otherwise a few broken connections could delay heartbeats for an election timeout.
             if (_channel == PeerChannel.Control || Environment.TickCount64 - connectedMs > _limits.RedialMaxMs)
             {
                 delay.Reset();
@@ -202,8 +202,8 @@ internal sealed class OutgoingConnection : IDisposable
         }
     }
 
-    /// <summary>Replaces the connection without losing a frame, so that the old certificates' CA can be removed. New frames wait in the queue until the peer
-    /// has read all data from the old connection.</summary>
+    /// <summary>Reconnects with the new certificates, so that the old CA can be removed. No frame is lost. New frames wait in the queue until the peer has read
+    /// all data from the old connection.</summary>
     /// <returns>Why the connection ended, or null.</returns>
     private string? Renew(ref PeerSocket socket, string address)
     {
@@ -268,7 +268,7 @@ internal sealed class OutgoingConnection : IDisposable
     }
 
     /// <summary>Sends until the queue is empty. No other thread sends meanwhile, because <see cref="_isSending"/> is set.</summary>
-    /// <param name="staysSending">True to keep blocking sends from other threads after the queue is empty.</param>
+    /// <param name="staysSending">True to leave <see cref="_isSending"/> set afterwards, so that other threads still cannot send.</param>
     /// <returns>Why the connection ended, or null.</returns>
     private string? Drain(PeerSocket socket, bool staysSending = false)
     {

@@ -69,7 +69,7 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
 
             if (response.Refusal == HandshakeRefusal.Target && transport?.Members.IsMember(new NodeId(request.SenderId)) == true)
             {
-                // The sender has not applied a membership change yet. It is trying to reach a former member that had this node's name or address.
+                // The sender has not applied a membership change yet. It mistakes this node for a former member with the same name or address.
                 sockets.Meter.CountHandshakeRefused();
                 return;
             }

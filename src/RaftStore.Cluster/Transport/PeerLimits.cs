@@ -5,9 +5,9 @@ namespace RaftStore.Cluster.Transport;
 /// <summary>Limits and timeouts of the peer connections. Only tests override them, to shorten the timeouts.</summary>
 internal sealed record PeerLimits
 {
-    /// <summary>The maximum number of concurrent handshakes. Above the limit, the oldest connection is closed. The limit lets every member of a large cluster
-    /// reconnect all channels at once, but bounds the memory that other callers can use. A member's handshake takes milliseconds, so the oldest unfinished
-    /// handshake is unlikely to be a member's.</summary>
+    /// <summary>The maximum number of concurrent handshakes. Above the limit, the oldest connection is closed. The limit bounds the memory for unidentified
+    /// connections, but still lets all members of a large cluster reconnect at once. The oldest connection is rarely a member's, because members finish their
+    /// handshakes in milliseconds.</summary>
     public const int MaxHandshakes = 32;
 
     /// <summary>The longest frame that the calling thread may send directly if nothing is queued. Copying such a frame into the kernel costs less than waking
@@ -50,14 +50,14 @@ internal sealed record PeerLimits
     /// frames of maximum length, because the sender may be a leader that this node does not yet know as a member.</summary>
     public const long MaxNonMemberFrameBytes = 2L * PeerFrames.MaxLengthBytes;
 
-    /// <summary>The longest frame accepted on a channel. Only entries and forwarded writes need the full length. The other channels only need to fit the
-    /// largest possible member list.</summary>
+    /// <summary>The longest frame accepted on a channel. The bulk channel carries entries and forwarded writes, so it has the highest limit. On the other
+    /// channels, the limit only has to fit the largest possible member list.</summary>
     public static int MaxFrameBytes(PeerChannel channel) => channel == PeerChannel.Bulk ? PeerFrames.MaxLengthBytes : 4 << 20;
 
     /// <summary>The capacity of a channel's send queue, in bytes. Frames that do not fit are dropped, and the core resends them. An empty queue accepts a frame
     /// of any size.</summary>
-    /// <remarks>Control: over ten thousand heartbeats, far more than needed. Bulk: twice the core's limit on in-flight bytes per follower, so that the core's
-    /// limit applies first. The spare capacity is for forwarded requests. Snapshot: sixteen chunks, enough for the snapshot worker at any send rate.</remarks>
+    /// <remarks>The control queue holds over 10,000 heartbeats. The bulk queue holds twice the bytes that the Raft core keeps in flight per follower, which
+    /// leaves room for forwarded requests. The snapshot queue holds 16 chunks, enough for any send rate.</remarks>
     public static int MaxQueueBytes(PeerChannel channel) => channel switch
     {
         PeerChannel.Control => 1 << 20,

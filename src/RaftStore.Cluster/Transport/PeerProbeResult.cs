@@ -4,7 +4,7 @@ namespace RaftStore.Cluster.Transport;
 
 /// <summary>The result of probing an address.</summary>
 /// <param name="Node">The node that responded; null if no compatible node responded.</param>
-/// <param name="Error">Why <paramref name="Node"/> is null; otherwise empty.</param>
+/// <param name="Error">Why the probe failed; empty if it succeeded.</param>
 internal readonly record struct PeerProbeResult(PeerInfo? Node, string Error)
 {
     /// <summary>Probes an address. Returns after about <paramref name="timeoutMs"/>, even if the resolver hangs.</summary>

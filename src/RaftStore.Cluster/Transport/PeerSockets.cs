@@ -4,7 +4,7 @@ using RaftStore.Cluster.Tls;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Opens and accepts a node's peer connections. Counts them, and encrypts them if the node has certificates.</summary>
+/// <summary>Opens, accepts and counts a node's peer connections. The connections use TLS if the node has certificates.</summary>
 internal sealed class PeerSockets(PeerMeter meter, TlsFiles? certificates = null)
 {
     /// <summary>The connect timeout is divided among the addresses of a host name, but each address gets at least 1/MaxShares of it.</summary>

@@ -16,7 +16,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
 {
     private const int Channels = 3;
 
-    /// <summary>The maximum number of non-members to serve. The limit exceeds the number of members that are likely to join while one node is down.</summary>
+    /// <summary>The maximum number of non-members to serve. Members that joined while this node was down count as non-members at first.</summary>
     private const int MaxNonMembers = 16;
 
     private readonly Lock _gate = new();
@@ -206,7 +206,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         }
     }
 
-    /// <summary>Breaks the connections with the named peers, for fault injection. They are opened again as after any other failure.</summary>
+    /// <summary>Breaks the connections with the named peers, for fault injection. The peers then reconnect as usual.</summary>
     public void Reset(IReadOnlyCollection<string> names)
     {
         foreach (PeerLink link in Links.Values.Where(link => names.Contains(link.Peer.Name)))
@@ -246,7 +246,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
     }
 
     /// <summary>Removes an incoming connection that has ended.</summary>
-    /// <returns>The link if this was the last connection from a member. The node has then received all of that member's frames.</returns>
+    /// <returns>The member's link if this was its last connection, so that all its frames have been delivered; otherwise null.</returns>
     private PeerLink? Forget(PeerSocket socket, NodeId peer, PeerChannel channel, PeerCallbacks events)
     {
         lock (_gate)
@@ -267,8 +267,8 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         }
     }
 
-    /// <summary>Probes a member whose connections have all ended. A dead process refuses the probe. A dying process, or a proxy in front of a dead one, accepts
-    /// the probe and then closes it. The probe goes to the last known IP address, so that it does not wait for DNS.</summary>
+    /// <summary>Probes a member after its last connection ends. If its process is dead, the connection is refused. If the process is dying, or dead behind a
+    /// proxy, the connection is accepted and then closed. The probe goes to the last known IP address, so that it does not wait for DNS.</summary>
     private void ReportIfDown(PeerLink link, PeerCallbacks events)
     {
         if (link.Outgoing[(int)PeerChannel.Control].LastAddress is not { } address || !link.TryBeginProbe())
@@ -280,7 +280,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         link.EndProbe();
         lock (_gate)
         {
-            // Report under the lock, so that the report cannot overtake a frame of a new connection.
+            // Hold the lock, so that the member cannot reconnect and deliver a frame between the check and the report.
             if (responds || _isStopped || link.HasIncoming)
             {
                 return;
@@ -445,7 +445,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         {
             Volatile.Write(ref _versions, _versions.SetItem(peer, response.ProgramVersion));
 
-            // Another process responds, so the previous one has ended. This finds a leader that restarted too quickly to refuse a probe.
+            // A new incarnation means that the peer has restarted. This detects a leader that came back before a probe could fail.
             ulong previous = _incarnations.GetValueOrDefault(peer);
             _incarnations[peer] = response.Incarnation;
             if (previous != 0 && response.Incarnation != 0 && previous != response.Incarnation)

@@ -5,7 +5,7 @@ namespace RaftStore.Kv.Archive;
 
 /// <summary>Describes a list of archived changes: all changes of the revisions after <paramref name="AfterRevision"/>, up to <paramref name="Revision"/>.
 /// </summary>
-/// <param name="AppliedIndex">The last entry whose effect the list includes.</param>
+/// <param name="AppliedIndex">The index of the last log entry that the list covers.</param>
 /// <param name="TimeMs">When the list was written, in milliseconds since 1970.</param>
 /// <param name="Keys">The number of live keys at <paramref name="Revision"/>.</param>
 /// <param name="Changes">The number of changes; 0 if only users or settings changed.</param>

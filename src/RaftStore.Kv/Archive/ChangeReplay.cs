@@ -7,14 +7,13 @@ using RaftStore.Kv.Tables;
 namespace RaftStore.Kv.Archive;
 
 /// <summary>Rolls a store from a backup forward, by applying archived changes up to a revision or a time. Not thread-safe.</summary>
-/// <remarks>Keys get their original revisions, versions and leases, and each revision is applied whole. Users and settings come from the last applied list that
-/// was written no later than the target time. Lease renewals, locks and logins are not archived, so the backup's copies may be outdated. The replay therefore
+/// <remarks>Keys keep their original revisions, versions and leases. A revision is never applied in part. Users and settings come from the last replayed change
+/// list written at or before the target time. Lease renewals, locks and logins are not archived, so the backup's copies may be outdated. The replay therefore
 /// removes all locks, all logins and all leases without keys, and renews the remaining leases. History is dropped along the way, so the replay needs no more
 /// memory than a node.</remarks>
 public sealed class ChangeReplay
 {
-    /// <summary>The time to live used if a lease ended before its key was archived, so that the real value is unknown. It gives an operator time to inspect the
-    /// key.</summary>
+    /// <summary>The fallback TTL for a lease that ended before its key was archived. It gives an operator time to inspect the key.</summary>
     internal const long UnknownTtlMs = 10 * 60_000;
 
     /// <summary>Memory is reclaimed after this many revisions.</summary>
@@ -25,11 +24,11 @@ public sealed class ChangeReplay
     private readonly long _lastRevision;
     private readonly long _lastTimeMs;
 
-    // The store has all changes up to this revision. The store's revision can be lower, because it is not advanced over trailing revisions that changed no key
-    // if those might be later than the target time.
+    // The store has all changes up to this revision, but its own revision can be lower. A list may end with revisions that changed no key. The replay leaves
+    // those out if they might be later than the target time.
     private long _covered;
 
-    /// <summary>Prepares a store that nobody else uses.</summary>
+    /// <summary>Prepares a store for the replay. Nothing else may use the store.</summary>
     /// <param name="lastRevision">The last revision to apply; at least the store's revision.</param>
     /// <param name="lastTimeMs">The replay stops at the first revision that is later than this, in milliseconds since 1970.</param>
     public ChangeReplay(KvStore store, long lastRevision = long.MaxValue, long lastTimeMs = long.MaxValue)
@@ -48,12 +47,12 @@ public sealed class ChangeReplay
         EndRevision(publishes: true);
     }
 
-    /// <summary>The log index in the original cluster at which the store's users and settings were captured.</summary>
+    /// <summary>The store's users and settings are as of this log index in the original cluster.</summary>
     public long AppliedIndex { get; private set; }
 
     /// <summary>Applies the changes that the store lacks, up to the target revision or time. Reads the list to its end, and publishes the result.</summary>
-    /// <returns>False if the list goes beyond the target revision, or has a change after the target time; the caller must not apply further lists. The time at
-    /// which the list was written does not end the replay: a partitioned node can write a list late and still lack earlier changes.</returns>
+    /// <returns>False if the list goes beyond the target revision, or has a change after the target time; the caller must not apply further lists. The list's
+    /// own timestamp never ends the replay, because a partitioned node can write a late list that lacks earlier changes.</returns>
     /// <exception cref="FormatException">The list is invalid, begins after the store's revision, or belongs to another history. The store is useless.
     /// </exception>
     public bool Apply(ChangeReader changes)
@@ -81,7 +80,7 @@ public sealed class ChangeReplay
 
                 EndRevision(publishes: _state.AppliedIndex % ReclaimInterval == 0);
 
-                // A list written after the target time is used too if it has a newer rules version, because its changes may depend on that version.
+                // If the list has a newer rules version, use its tables even if it was written after the target time. Its changes may need that version.
                 if (isInTime || changes.Tables.Get<RulesVersionTable>().Version > _state.Rules)
                 {
                     UseTables(changes);
@@ -96,7 +95,7 @@ public sealed class ChangeReplay
             }
         }
 
-        // Some revisions change no key, such as those of locks.
+        // Some revisions change no key, such as those created by lock operations.
         bool isWhole = end == header.Revision;
         _covered = Math.Max(_covered, end);
         _state.BumpRevision(isInTime ? end : 0);
@@ -113,7 +112,7 @@ public sealed class ChangeReplay
     private static FormatException Diverged(FormattableString how) =>
         ChangeReader.Invalid($"The changes belong to another history than the backup: {FormattableString.Invariant(how)}.");
 
-    /// <summary>Begins an entry whose first change creates the given revision, and compacts all earlier revisions.</summary>
+    /// <summary>Begins an entry and compacts all history. The entry's first change creates the given revision.</summary>
     private void BeginRevision(long revision)
     {
         _state.BeginEntry(_state.AppliedIndex + 1, _state.ClusterTimeMs);
@@ -142,7 +141,7 @@ public sealed class ChangeReplay
         }
     }
 
-    /// <summary>Adopts the archived limits. The usage is that of this store's keys. The limits refuse no archived change.</summary>
+    /// <summary>Applies the archived quota limits, and takes the usage from this store's keys. Quotas are not enforced during the replay.</summary>
     private void UseQuotas(QuotaTable archived)
     {
         IEnumerable<SetQuotaCommand> removals = _state.Quotas.Freeze().All.Where(quota => archived.Find(quota.Prefix.Span) is null)

@@ -30,7 +30,7 @@ internal ref struct AuthCodec(ReadOnlySpan<byte> source)
 
     internal byte[] ReadBytes() => Take(ReadNumber()).ToArray();
 
-    /// <summary>Reads UTF-8 and rejects invalid bytes. Replacing them with U+FFFD could make the record too long for a snapshot.</summary>
+    /// <summary>Reads UTF-8 and rejects invalid bytes. Replacing invalid bytes with U+FFFD could make the record too long for a snapshot.</summary>
     internal string ReadText()
     {
         ReadOnlySpan<byte> text = Take(ReadNumber());

@@ -11,7 +11,7 @@ namespace RaftStore.Kv.Commands;
 /// <param name="TtlMs">How long the claim lives after each renewal of its lease, in milliseconds.</param>
 /// <param name="Ticket">A unique id of the request, above 0. <see cref="LeaveLockCommand"/> ends a claim only if the claim still has this ticket.</param>
 /// <param name="Waits">True to join the queue if another owner holds the lock.</param>
-/// <param name="Exists">True to only renew the owner's claim, and never create one.</param>
+/// <param name="Exists">True to renew the owner's existing claim, and never create a new claim.</param>
 /// <remarks><see cref="KvResult.Lease"/> returns the claim's lease. <see cref="KvResult.Version"/> returns the fencing token, or 0 while the claim waits.
 /// <code>
 ///  0  kind 12, format 1, flags (bit 0: waits, bit 1: exists), 0
@@ -106,8 +106,8 @@ public readonly record struct AcquireLockCommand(string Name, string Owner, long
             return entry.Unchanged(KvStatus.TooManyLeases);
         }
 
-        // The queue is ordered by lease id, so the new id must be above the last claim's. The last claim's id may exceed the usual index-based id, because ids
-        // that clients have chosen are skipped.
+        // The queue is ordered by lease id, so the new id must be above the last claim's. The id derived from the log index can be too low, because the last
+        // claim may have skipped ids that clients had chosen.
         long lease = Math.Max(state.AppliedIndex * GrantLeaseCommand.IdsPerEntry, queue.LastLease + 1);
         LockClaim added = new(Name, Owner, state.Leases.FreeIdFrom(lease), Ticket, Token: 0);
         if (!state.HasCapacityFor(added.StoredBytes + LeasesView.StoredBytesEach))

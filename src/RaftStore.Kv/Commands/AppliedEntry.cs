@@ -16,17 +16,17 @@ internal sealed class AppliedEntry(KvState state)
     /// <summary>True while an entry is being applied.</summary>
     internal bool IsOpen { get; private set; }
 
-    /// <summary>The result for the proposer. The entry's remaining work may still replace this result.</summary>
+    /// <summary>The result for the proposer. It is not final until the entry's remaining work is done.</summary>
     internal KvResult Result { get; set; }
 
-    /// <summary>True once a transaction has passed the quota check for all its puts. The individual puts then skip the check, which could otherwise fail midway
-    /// because the transaction's deletes add tombstones.</summary>
+    /// <summary>True once a transaction has passed the quota check for all its puts. The individual puts then skip the check. A repeated check could fail
+    /// midway, because the transaction's deletes add tombstones.</summary>
     internal bool HasCheckedQuota { get; set; }
 
     /// <summary>The remaining budget for returning range items inline in the result.</summary>
     internal InlineItemBudget Inline { get; set; }
 
-    /// <summary>A hint: the index leaf where the key of the next put probably belongs. A wrong hint costs only time.</summary>
+    /// <summary>A hint: the index leaf where the key of the next put probably belongs. A wrong hint only slows down the lookup.</summary>
     internal IndexNode? LikelyLeaf { get; set; }
 
     /// <summary>The permissions of the entry's caller.</summary>
@@ -76,14 +76,14 @@ internal sealed class AppliedEntry(KvState state)
         return result;
     }
 
-    /// <summary>Splits a long command: later calls of <see cref="Continue"/> do the rest, so that the apply thread can do other work in between. Readers see
+    /// <summary>Defers the rest of a long command to later calls of <see cref="Continue"/>, so that the apply thread can do other work in between. Readers see
     /// all of the command or nothing.</summary>
-    /// <param name="rest">The remaining work. It must yield between the versions that it changes. If this work calls <c>ContinueWith</c> itself, the nested
-    /// work runs at the next yield.</param>
+    /// <param name="rest">The remaining work. It must yield after each version that it changes. If this work calls <c>ContinueWith</c> itself, the nested work
+    /// runs at the next yield.</param>
     internal void ContinueWith(IEnumerator rest) => _rest.Push(rest);
 
     /// <summary>Continues with the remaining work.</summary>
-    /// <param name="maxVersions">Maximum number of versions to change; on return, the unused part of this budget.</param>
+    /// <param name="maxVersions">Maximum number of versions to change. The method subtracts the number that it uses.</param>
     /// <returns>True if no work is left.</returns>
     internal bool Continue(ref int maxVersions)
     {

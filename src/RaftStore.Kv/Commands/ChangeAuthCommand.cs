@@ -77,7 +77,7 @@ internal readonly ref struct ChangeAuthCommand : ICommand<ChangeAuthCommand>
 
     private AuthId[] Removals { get; }
 
-    /// <remarks>An operator must be able to revoke permissions while disks are full. Allowing this is safe, because the number of records is limited.</remarks>
+    /// <remarks>Returns false, so that an operator can revoke permissions while disks are full. The number of records is limited, so this is safe.</remarks>
     static bool ICommand<ChangeAuthCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
 
     static string? ICommand<ChangeAuthCommand>.Read(ReadOnlySpan<byte> bytes, out ChangeAuthCommand command)

@@ -108,7 +108,7 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
         KeyRange range = Range;
         long count = state.Versions.Count(range, ChangeId.Latest);
 
-        // A transaction was checked against MaxRangeKeys before it began. A second check could fail midway, because its puts may have added keys.
+        // Skip this check inside a transaction, which was checked up front. Its puts may have added keys, so a second check could fail midway.
         if (!entry.HasCheckedQuota && count > state.Limits.MaxRangeKeys)
         {
             return entry.Unchanged(KvStatus.RangeTooLarge);

@@ -81,7 +81,7 @@ public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireL
         int done = 0;
         while (done < work && state.Leases.TryFindExpired(state.ClusterTimeMs, out KvLease? ended))
         {
-            // Requeuing a lease must not count towards the work limit. A node that has loaded a snapshot requeues fewer leases, so its state would diverge.
+            // Do not count requeued leases as work. A node that has loaded a snapshot requeues fewer leases, so counting them would make nodes diverge.
             if (ended is not null)
             {
                 done += 1 + ended.KeySet.Count;

@@ -18,8 +18,7 @@ namespace RaftStore.Kv.Commands;
 /// </remarks>
 public readonly record struct GrantLeaseCommand(long Id, long TtlMs, bool IsSession = false) : ICommand<GrantLeaseCommand>, IKvCommand
 {
-    /// <summary>The number of lease ids set aside for each log entry. An entry's ids start at its index times this number, so they are rarely in use
-    /// already.</summary>
+    /// <summary>The number of lease ids set aside for each log entry. An entry's first id is its index times this number, so collisions are rare.</summary>
     internal const int IdsPerEntry = 1024;
 
     private const byte SessionFlag = 1;

@@ -52,7 +52,7 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
     public static bool IsKey(string text) => IdempotencyKey.IsValid(text);
 
     /// <summary>Wraps an encoded command with an idempotency key.</summary>
-    /// <param name="acknowledged">For a session key: the client has all results up to this sequence number; 0 for none. Must be below the key's number.</param>
+    /// <param name="acknowledged">The client has its session's results up to this sequence number; 0 for none. Must be below the key's sequence number.</param>
     public static ReadOnlyMemory<byte> Encode(string key, ReadOnlySpan<byte> command, long acknowledged = 0)
     {
         byte[] idempotent = [.. new byte[HeaderBytes], .. Encoding.ASCII.GetBytes(key), .. new byte[acknowledged > 0 ? sizeof(long) : 0], .. command];
@@ -89,7 +89,7 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
         long forgottenMs = state.ClusterTimeMs - RememberedMs;
         state.Results.ForgetUpTo(forgottenMs);
 
-        // Look up the result before checking the session. The lookup evicts an expired result, and marks the key as settled in its session.
+        // Look up the result before checking the session. If the result has expired, the lookup evicts it and updates the session's SettledUpTo.
         IdempotencyKey key = new(state.Rules >= RulesVersion.V2 ? state.Account : 0, Key);
         IdempotencyRecord? found = state.Results.Find(key, forgottenMs);
         if (found is null && key.Account != 0 && state.Results.Find(key with { Account = 0 }, forgottenMs) is { } old && old.Digest == digest)
@@ -118,7 +118,7 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
         return entry.Result;
     }
 
-    /// <summary>Renews the key's session. False if the session has ended or belongs to another account, or if the key is already settled.</summary>
+    /// <summary>Renews the key's session. False if the session has ended, belongs to another account, or may have discarded the key's result.</summary>
     private static bool IsOpen(KvState state, AccountPermissions permissions, long account, SessionKey key, long acknowledged)
     {
         if (state.Leases.Find(key.Session) is not { IsSingleKey: false } session || (session.Owner != 0 && session.Owner != state.Account))
@@ -147,11 +147,11 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
         }
     }
 
-    /// <summary>True for a refusal that is not remembered, so that the client can retry with the same key once it has the space or the permission.</summary>
+    /// <summary>True for quota and permission errors. They are not remembered, so the client can retry with the same key once the cause is fixed.</summary>
     private static bool MayPassLater(KvStatus status)
         => status is KvStatus.QuotaReached or KvStatus.PrefixQuotaReached or KvStatus.TooManyLeases or KvStatus.Forbidden or KvStatus.Unauthenticated;
 
-    /// <summary>The part of an entry's result that is remembered. Long results would soon fill the table.</summary>
+    /// <summary>Shortens a result before it is remembered, because long results would soon fill the idempotency table.</summary>
     private static KvResult Shorten(AppliedEntry entry) => entry.Result switch
     {
         var result when entry.State.Rules < RulesVersion.V2 => result.EncodedBytes <= MaxResultBytes ? result : entry.Unchanged(KvStatus.ResultForgotten),

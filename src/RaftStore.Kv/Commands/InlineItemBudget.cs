@@ -16,7 +16,7 @@ internal record struct InlineItemBudget(long Keys, long Bytes)
 
     /// <summary>Reads a range and charges its cost to the budget. Whether the read is deferred depends only on the replicated state.</summary>
     /// <param name="asOf">The present state.</param>
-    /// <param name="last">The latest change so far. A deferred read of the current state sees the store as of this change.</param>
+    /// <param name="last">The latest change so far. If a read of the current state is deferred, it sees no changes after this one.</param>
     /// <returns>The result; see <see cref="ReadRangeCommand"/> for its fields.</returns>
     internal KvResult Read(VersionStore store, in RangeQuery query, ChangeId asOf, ChangeId last)
     {

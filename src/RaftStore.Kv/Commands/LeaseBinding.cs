@@ -37,7 +37,7 @@ public readonly record struct LeaseBinding
         _ => Number == 0,
     };
 
-    /// <summary>The existing lease with that id, which must not be 0.</summary>
+    /// <summary>Attaches the key to an existing lease. The id must not be 0.</summary>
     public static LeaseBinding Of(long id) => new(LeaseBindingKind.Existing, id);
 
     /// <summary>A new lease that expires this many milliseconds after the put. The lease is removed when the key is deleted or put again.</summary>
@@ -48,8 +48,8 @@ public readonly record struct LeaseBinding
     /// <summary>True if the key moves to an existing lease.</summary>
     internal bool IsMove(KeyLookupResult was) => Kind == LeaseBindingKind.Existing && was.Live?.Stamp.Lease != Number;
 
-    /// <summary>Whether the caller may attach a key to this lease. The caller must be allowed to renew the lease. Otherwise anyone could block renewals by
-    /// attaching a key that the lease's holder cannot write, because renewing needs write access to all attached keys.</summary>
+    /// <summary>Whether the caller may attach a key to this lease. The caller must be allowed to renew the lease. Renewal needs write access to all attached
+    /// keys, so without this rule anyone could block it by attaching a key that the holder cannot write.</summary>
     internal bool IsAllowed(AccountPermissions permissions, KvState state) =>
         Kind != LeaseBindingKind.Existing || state.MayControlLease(Number, permissions);
 

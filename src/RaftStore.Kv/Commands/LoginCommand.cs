@@ -51,7 +51,7 @@ public readonly record struct LoginCommand(Login Login, long NowMs) : ICommand<L
         return login.IsValid && command.NowMs >= 0 ? null : "a login has numbers that no login can have";
     }
 
-    /// <remarks>Only the cluster's own account may send this command, and that account skips this check.</remarks>
+    /// <remarks>Always false. Only the cluster's own account may send this command, and permission checks are skipped for that account.</remarks>
     bool ICommand<LoginCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => false;
 
     KvResult ICommand<LoginCommand>.Apply(AppliedEntry entry)

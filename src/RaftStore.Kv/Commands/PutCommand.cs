@@ -66,7 +66,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     internal int GrowthBytes(KeyLookupResult was) => StoredBytes(was) - (was.Live?.StoredBytes ?? -KvLimits.VersionOverheadBytes)
         + (Lease.Kind is LeaseBindingKind.New or LeaseBindingKind.Existing && (was.Live?.Stamp.Lease ?? 0) == 0 ? Key.Length : 0);
 
-    /// <summary>The size of the key and its value after the put, given their size before it.</summary>
+    /// <summary>The combined size of the key and its value after the put.</summary>
     internal int BytesAfter(int bytesBefore) => KeepsValue ? bytesBefore : Key.Length + Value.Length;
 
     /// <summary>The key's value after the put.</summary>

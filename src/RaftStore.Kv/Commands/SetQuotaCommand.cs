@@ -46,7 +46,7 @@ public readonly record struct SetQuotaCommand(ReadOnlyMemory<byte> Prefix, long 
         return Limits.IsValid ? command : throw new ArgumentException("The quota's prefix is too long, or a limit is out of range.");
     }
 
-    /// <summary>Sets or removes the quota, as the caller enumerates. For a new quota, each step measures a few of the prefix's keys.</summary>
+    /// <summary>Sets or removes the quota lazily, one step per yield. For a new quota, each step measures a few of the prefix's keys.</summary>
     internal IEnumerable Execute(KvState state)
     {
         PrefixQuota? existing = state.Quotas.Find(Prefix.Span);
@@ -61,7 +61,7 @@ public readonly record struct SetQuotaCommand(ReadOnlyMemory<byte> Prefix, long 
         state.Quotas.Set(Limits with { UsedBytes = bytes, UsedKeys = keys, Refusals = existing?.Refusals ?? 0 });
     }
 
-    /// <remarks>The number of quotas is bounded, and an administrator needs them most when the store is full.</remarks>
+    /// <remarks>Returns false, so that an administrator can set quotas while the store is full. The number of quotas is limited, so this is safe.</remarks>
     static bool ICommand<SetQuotaCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
 
     static bool ICommand<SetQuotaCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) => true;

@@ -114,7 +114,7 @@ public readonly ref struct SettingsCommand : ICommand<SettingsCommand>, IKvComma
         BinaryPrimitives.WriteInt32LittleEndian(target[CountAt..], changes);
     }
 
-    // A command that passes this validation produces the same limits on every node.
+    // Validates strictly, so that every node derives the same limits from the command.
     private static string? Read(ReadOnlySpan<byte> bytes, out SettingsCommand command)
     {
         command = default;

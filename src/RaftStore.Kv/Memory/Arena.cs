@@ -18,7 +18,7 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
     private readonly List<Segment?> _segments = [];
     private readonly Stack<int> _freeNumbers = new();
 
-    // Records that defragmentation moves tend to be long-lived. They get a separate segment, which rarely needs to be defragmented again.
+    // Defragmentation moves records into a separate segment. Moved records tend to live long, so that segment rarely needs defragmenting.
     private Segment? _headForNew;
     private Segment? _headForMoved;
     private Segment? _emptying;
@@ -65,8 +65,8 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
         }
     }
 
-    /// <summary>True if the freed bytes exceed a threshold: a fraction of the live bytes, plus a few segments.</summary>
-    /// <param name="divisor">The fraction is 1 / divisor.</param>
+    /// <summary>True if the freed bytes exceed a threshold: a fraction of the live bytes, plus three segments.</summary>
+    /// <param name="divisor">The denominator of that fraction, such as 4 for a quarter.</param>
     internal bool IsFragmented(int divisor) => _emptying is not null || UsedBytes - LiveBytes > (LiveBytes / divisor) + (3L * segmentBytes);
 
     /// <summary>The next live record of the sparsest segment. Call it only while <see cref="IsFragmented"/> is true.</summary>

@@ -32,7 +32,7 @@ internal sealed unsafe partial class NativeSegment : IDisposable
         _start = (byte*)start;
         Length = length;
 
-        // The first write to a transparent huge page clears 2 MiB, which took up to 5 ms in a virtual machine. All nodes would stall on the same entry.
+        // Disable transparent huge pages. The first write to one clears 2 MiB, which took up to 5 ms in a VM, and would stall all nodes at once.
         _ = OperatingSystem.IsLinux() ? Advise(_start, (nuint)length, NoHugePages) : 0;
     }
 
@@ -47,7 +47,7 @@ internal sealed unsafe partial class NativeSegment : IDisposable
     /// <summary>Asks an x86 processor to load three cache lines. This is only a hint, which cannot fault.</summary>
     internal void Prefetch(int offset) => Prefetch(_start + offset, 3 * CacheLineBytes);
 
-    /// <summary>Prefetches the first bytes of an object. If the garbage collector moves the object meanwhile, the hint is merely useless.</summary>
+    /// <summary>Prefetches the first bytes of an object. This is safe even if the garbage collector moves the object.</summary>
     internal static void Prefetch(object target, int bytes) => Prefetch((byte*)Unsafe.As<object, nint>(ref target), bytes);
 
     /// <inheritdoc/>

@@ -30,10 +30,10 @@ internal struct AbbreviatedKeys()
 
     internal readonly void PrefetchPrefix() => NativeSegment.Prefetch(_prefix, 1);
 
-    /// <summary>False if the entry at this position certainly has a different key.</summary>
+    /// <summary>A quick check of whether the entry at this position has the key. It can give false positives, but no false negatives.</summary>
     internal readonly bool MayEqual(int position, ReadOnlySpan<byte> key) => key.Length >= _prefix.Length && _heads[position] == HeadOf(key);
 
-    /// <summary>Clears the entries, and sets the prefix for keys from <paramref name="first"/> to <paramref name="last"/>.</summary>
+    /// <summary>Clears the entries, and sets the prefix to the common prefix of <paramref name="first"/> and <paramref name="last"/>.</summary>
     internal void Reset(ReadOnlySpan<byte> first, ReadOnlySpan<byte> last)
     {
         ReadOnlySpan<byte> prefix = first[..first.CommonPrefixLength(last)];

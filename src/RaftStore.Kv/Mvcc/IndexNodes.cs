@@ -170,7 +170,7 @@ internal sealed class InnerNode : IndexNode
 /// <summary>A position in the index: before a slot, or at the end of a leaf. Valid until a slot is added or removed.</summary>
 internal readonly record struct IndexCursor(LeafNode Leaf, int Position)
 {
-    /// <summary>The same position, but the end of a leaf is expressed as the start of the next leaf, if there is a next leaf.</summary>
+    /// <summary>If this cursor is at the end of a leaf and another leaf follows, returns the start of that leaf. Otherwise returns this cursor.</summary>
     internal IndexCursor Normalized => Position == Leaf.Count && Leaf.Next is { } next ? new(next, 0) : this;
 
     /// <summary>False at the end of a leaf.</summary>

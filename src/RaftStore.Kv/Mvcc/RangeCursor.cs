@@ -152,7 +152,7 @@ public sealed class RangeCursor
 
     private KvItemSpan ToSort(in KvItemSpan item) => Query.KeysOnly && Query.Order != ItemOrder.Value ? item.WithoutValue() : item;
 
-    /// <summary>The first items in the query's order: as many as the limit allows, plus one.</summary>
+    /// <summary>Returns the first limit + 1 items in the query's order. The extra item shows that the result is truncated.</summary>
     private List<(byte[], int, VersionMetadata)> Sort()
     {
         List<(byte[], int, VersionMetadata)> items = [];

@@ -33,7 +33,7 @@ internal static class ValueCompression
         KvInvariant.Check(LZ4Codec.Decode(compressed[sizeof(int)..], target[..length]) == length, "a compressed value in memory is damaged");
     }
 
-    /// <summary>Compares the uncompressed value with other bytes, in byte order. The method decompresses only as many bytes as the operand has, because one
+    /// <summary>Compares the uncompressed value with other bytes, in byte order. Decompresses only as many bytes as <paramref name="other"/> has, because one
     /// short transaction may compare every value of the store many times.</summary>
     /// <exception cref="KvInvariantException">The compressed form is damaged.</exception>
     internal static int Compare(ReadOnlySpan<byte> compressed, ReadOnlySpan<byte> other)

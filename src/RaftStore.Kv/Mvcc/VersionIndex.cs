@@ -36,7 +36,7 @@ internal sealed class VersionIndex(Arena arena)
         }
     }
 
-    /// <summary>The insert position for a version: after all smaller keys, and after this key's versions up to <c>id</c>. Not normalized.</summary>
+    /// <summary>Finds the position after all smaller keys, and after this key's versions up to <c>id</c>. The result may be at the end of a leaf.</summary>
     /// <param name="id">Pass the default value to get the position before all versions of the key.</param>
     internal IndexCursor Seek(ReadOnlySpan<byte> key, ChangeId id = default)
     {
@@ -49,8 +49,8 @@ internal sealed class VersionIndex(Arena arena)
         return SeekIn((LeafNode)node, key, id);
     }
 
-    /// <summary>The leaves where the next versions of these keys belong. The searches for all keys descend in lockstep, so that their cache misses overlap
-    /// (Chen and others, "Improving hash join performance through prefetching", ICDE 2004).</summary>
+    /// <summary>Finds the leaf into which each key's next version would be inserted. The searches for all keys descend in lockstep, so that their cache misses
+    /// overlap (Chen and others, "Improving hash join performance through prefetching", ICDE 2004).</summary>
     internal IndexNode[] FindLeaves(ReadOnlyMemory<byte>[] keys)
     {
         IndexNode[] nodes = new IndexNode[keys.Length];
@@ -85,7 +85,7 @@ internal sealed class VersionIndex(Arena arena)
     }
 
     /// <summary>Like <see cref="Seek"/>, but faster if the target is near <paramref name="from"/>, which must not be past the target. Both
-    /// <paramref name="from"/> and the result are normalized: they are at the end of a leaf only if it is the last leaf.</summary>
+    /// <paramref name="from"/> and the result are normalized: neither is at the end of a leaf, except in the last leaf.</summary>
     internal IndexCursor SeekFrom(IndexCursor from, ReadOnlySpan<byte> key, ChangeId id)
     {
         for (int i = 0; i < NearSlots; i++, from = from.Next)
@@ -126,7 +126,7 @@ internal sealed class VersionIndex(Arena arena)
     }
 
     /// <summary>Changes a slot. Cursors stay valid.</summary>
-    /// <param name="revision">The revision that superseded the slot's version; 0 if the version's state (live, tombstone or superseded) is unchanged.</param>
+    /// <param name="revision">The revision that superseded the slot's version; 0 if the slot's state does not change.</param>
     internal static void Replace(IndexCursor at, IndexSlot slot, long revision = 0)
     {
         AddToCounts(at.Leaf, 0, slot.LiveCount - at.Slot.LiveCount, revision);

@@ -49,7 +49,7 @@ internal sealed class VersionStore : IDisposable
     /// <summary>The approximate resident memory, in bytes.</summary>
     internal long MemoryBytes => _arena.UsedBytes + Index.MemoryBytes + Events.MemoryBytes;
 
-    /// <summary>The part of <c>MemoryBytes</c> that is free space in partly used segments. Other threads get an estimate.</summary>
+    /// <summary>The part of <c>MemoryBytes</c> that is free space in partly used segments. The value is exact only on the apply thread.</summary>
     internal long FreedBytes => Math.Max(0, _arena.UsedBytes - _arena.LiveBytes);
 
     /// <summary>The version at an address.</summary>
@@ -114,9 +114,9 @@ internal sealed class VersionStore : IDisposable
         return version;
     }
 
-    /// <summary>The position of the first event after a change.</summary>
-    /// <param name="key">Events whose id equals <paramref name="id"/> count as later only if their key is greater than this key. If empty, none of them counts
-    /// as later.</param>
+    /// <summary>The position of the first event after the given change.</summary>
+    /// <param name="key">Breaks ties: events with exactly this <paramref name="id"/> are skipped up to and including this key. If the key is empty, all such
+    /// events are skipped.</param>
     internal long FindEventAfter(ChangeId id, ReadOnlySpan<byte> key = default)
     {
         long low = Events.Start;
@@ -162,8 +162,8 @@ internal sealed class VersionStore : IDisposable
         return position < 0 ? new RangeScan(this, range, asOf).CountRest() : count;
     }
 
-    /// <summary>Measures the live keys and values of a range that is not empty, a few versions at a time. Unlike a scan, it compares no keys and reads no
-    /// history. Apply thread only, and the store must not change until the enumeration ends.</summary>
+    /// <summary>Counts the live keys and bytes of a non-empty range, in small batches. Unlike a scan, it compares no keys and reads no history. Call it only on
+    /// the apply thread, and do not change the store until the enumeration ends.</summary>
     internal IEnumerable<(long Bytes, long Keys)> MeasureLive(KeyRange range)
     {
         IndexCursor at = Index.Seek(range.Start.Span).Normalized;
@@ -303,7 +303,7 @@ internal sealed class VersionStore : IDisposable
         _arena.Free(slot.Address);
     }
 
-    /// <summary>Walks the event log back to <paramref name="first"/>. Returns the net number of keys that the visited events added to the range.</summary>
+    /// <summary>Walks the event log back to <paramref name="first"/>. Returns the keys created minus the keys deleted in the range by those events.</summary>
     private long CountCreated(in KeyRange range, ref long position, long first)
     {
         long created = 0;

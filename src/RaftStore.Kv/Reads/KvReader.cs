@@ -54,12 +54,12 @@ public sealed class KvReader : IDisposable
     /// <summary>The state that this reader reads.</summary>
     public KvView View { get; private set; }
 
-    /// <summary>The oldest revision whose changes this reader can list. The value is inherited from the view, or from the preceding reader.</summary>
+    /// <summary>The oldest revision whose changes this reader can list. It is set when the reader is opened.</summary>
     public long FirstChange { get; }
 
     internal ReaderKind Kind { get; }
 
-    /// <summary>The penalty count for pinning compacted versions. <see cref="ReaderRegistry"/> expires the reader when the count reaches a limit.</summary>
+    /// <summary>This reader's strikes for pinning compacted versions. <see cref="ReaderRegistry"/> expires a reader that has too many.</summary>
     internal int Strikes { get; set; }
 
     internal VersionStore Store => _isDisposed ? throw new ObjectDisposedException(nameof(KvReader)) : View.Versions;
@@ -83,9 +83,9 @@ public sealed class KvReader : IDisposable
         return found.Version > 0;
     }
 
-    /// <summary>Finds the revision that deleted a key, if the key no longer existed at <paramref name="revision"/>. To get the key's last value, read the
-    /// returned revision minus 1.</summary>
-    /// <returns>0 if the key existed then, or has no earlier version that can be read.</returns>
+    /// <summary>If a key is deleted as of <paramref name="revision"/>, returns the revision of the deletion. The key's last value is one revision
+    /// earlier.</summary>
+    /// <returns>0 if the key exists at that revision, never existed, or was deleted at or before the compacted revision.</returns>
     public long DeletedRevision(ReadOnlySpan<byte> key, long revision)
     {
         using StoreLock.LockScope scope = Enter(key, revision);
@@ -118,7 +118,7 @@ public sealed class KvReader : IDisposable
     }
 
     /// <summary>Passes the changes after a revision to a visitor, in the order in which they were made.</summary>
-    /// <param name="revision">At least <see cref="FirstChange"/> minus 1, and at most the view's revision.</param>
+    /// <param name="revision">The revision after which to start. Ranges from <see cref="FirstChange"/> - 1 to the view's revision.</param>
     /// <returns>False if the visitor stopped.</returns>
     public bool VisitChanges(long revision, ChangeVisitor visitor)
     {
@@ -193,7 +193,7 @@ public sealed class KvReader : IDisposable
         return had;
     }
 
-    /// <summary>The position in the event log of the first change after a revision.</summary>
+    /// <summary>Finds the first change after a revision, and returns its position in the event log.</summary>
     internal long FindFirstChange(long revision)
     {
         View.Demand(KeyRange.From(default));

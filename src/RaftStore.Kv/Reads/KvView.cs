@@ -30,9 +30,9 @@ public sealed class KvView
     /// <summary>True if the store has ever been compacted, even at revision 0.</summary>
     public bool IsCompacted => CompactedRevision > 0 || Table<CompactionView>().Count > 0;
 
-    /// <summary>The oldest revision from which all changes can be listed. Usually this is <see cref="CompactedRevision"/>. It is the next revision if the
-    /// compacted revision's own changes are no longer available, either because they overwrote many megabytes or because this node has loaded a snapshot since
-    /// the compaction.</summary>
+    /// <summary>The oldest revision from which all changes can be listed. Usually this is <see cref="CompactedRevision"/>. It is one higher if the changes made
+    /// at the compacted revision were discarded. That happens if they overwrote many megabytes, or if this node has loaded a snapshot since the
+    /// compaction.</summary>
     public long WatchableRevision => Math.Max(CompactedRevision, FirstChange);
 
     /// <summary>The oldest revision whose changes this view still has. A compaction drops old changes gradually, so this revision may be below
@@ -63,7 +63,8 @@ public sealed class KvView
     /// <summary>The size of history in bytes, as limited by <see cref="KvLimits.MaxHistoryBytes"/>.</summary>
     public long HistoryBytes { get; }
 
-    /// <summary>True from the time the quota refuses a write until space is freed or a write that needs space succeeds. This flag is not replicated.</summary>
+    /// <summary>Set when a write is refused for exceeding the quota. Cleared when space is freed, or when a write that needs space succeeds. Not
+    /// replicated.</summary>
     public bool IsFull { get; }
 
     /// <summary>True if the changes of the dropped revision can still be listed.</summary>

@@ -16,11 +16,11 @@ public enum ReaderKind
 /// <summary>The open readers of a store. A version is not reclaimed while an open reader may read it. Thread-safe.</summary>
 internal sealed class ReaderRegistry
 {
-    /// <summary>A client's reader expires after this many consecutive checks find it idle and pinning compacted versions. Each such check counts as one
-    /// strike.</summary>
+    /// <summary>A reader expires after this many consecutive strikes. A client's reader gets one per check while it is idle and pins compacted
+    /// versions.</summary>
     private const int MaxStrikes = 8;
 
-    /// <summary>While memory is low, each check counts as this many strikes, even if the reader is not idle.</summary>
+    /// <summary>While memory is low, a reader that pins compacted versions gets this many strikes per check, even if it is not idle.</summary>
     private const int StrikesIfShort = 4;
 
     private readonly LinkedList<KvReader> _open = [];
@@ -50,7 +50,7 @@ internal sealed class ReaderRegistry
         FreeIfIdle();
     }
 
-    /// <summary>The oldest revision that any open reader needs, capped at the given revision.</summary>
+    /// <summary>Returns the oldest revision that an open reader needs, or <paramref name="revision"/> if that is older.</summary>
     internal long OldestNeeded(long revision)
     {
         lock (Gate)
@@ -65,7 +65,7 @@ internal sealed class ReaderRegistry
     }
 
     /// <inheritdoc cref="Store.KvStore.CheckReaders"/>
-    /// <param name="firstChange">A reader that needs changes before this revision is pinning compacted versions.</param>
+    /// <param name="firstChange">The oldest revision whose changes the latest view has. A reader that needs older changes pins compacted versions.</param>
     internal void Check(long firstChange, bool isMemoryShort)
     {
         lock (Gate)

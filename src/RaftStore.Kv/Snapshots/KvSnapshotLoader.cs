@@ -26,7 +26,7 @@ public sealed class KvSnapshotLoader
     private KeyVersion? _previousVersion;
     private int _previousBytes;
 
-    // The current part is read into _target. It is _wantedBytes long, and _filledBytes have arrived so far.
+    // The current part is read into _target. _wantedBytes is the part's length, and _filledBytes counts the bytes received so far.
     private SnapshotSection _part = SnapshotSection.Header;
     private byte[] _target;
     private int _filledBytes;
@@ -50,8 +50,8 @@ public sealed class KvSnapshotLoader
     }
 
     /// <summary>Creates a loader that expects the first byte.</summary>
-    /// <param name="checksOnly">True to build no store. The loader then holds only the tables and one version at a time. Finish with
-    /// <see cref="Check"/>.</param>
+    /// <param name="checksOnly">True to validate the snapshot without building a store. The loader then holds only the tables and one version at a time. Finish
+    /// with <see cref="Check"/>.</param>
     public KvSnapshotLoader(bool checksOnly)
     {
         _target = _numbers;
@@ -235,7 +235,7 @@ public sealed class KvSnapshotLoader
     {
         _stamp = SnapshotFormat.ReadVersionHeader(_numbers, out int valueBytes);
 
-        // A version in history must come after the version that it replaced. Only a key's first version may predate the retained history.
+        // A version in history must come after the version that it replaced. Only a key's first version may be at or below the dropped revision.
         bool follows = _stamp.ModRevision > _header!.DroppedRevision
             ? (_stamp.Version == 1) == (_previousBytes == 0) : _previous.ModRevision == 0 && !_stamp.IsTombstone;
         if (!follows || !_stamp.Id.IsAfter(_previous.Id) || _stamp.ModRevision > _header.Revision || _stamp.ClusterTimeMs > _header.ClusterTimeMs)

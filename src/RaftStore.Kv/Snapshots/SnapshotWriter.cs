@@ -22,13 +22,13 @@ internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, I
     private long _writtenBytes;
     private long _reportedBytes;
 
-    // Where the next batch resumes: the key, its last written version, the number of its remaining versions, and the size of the last written version.
+    // The resume point for the next batch: the current key, the id and size of the last version written, and how many versions are left.
     private byte[] _key = [];
     private ChangeId _after;
     private long _versionsLeft;
     private int _replacedBytes;
 
-    /// <summary>Writes as the caller enumerates. Each step returns the bytes written so far.</summary>
+    /// <summary>Writes the snapshot lazily, one piece per enumeration step. Each step returns the bytes written so far.</summary>
     /// <exception cref="KvInvariantException">Thrown after the last key if the state in memory does not match its hash.</exception>
     internal IEnumerable<long> Steps()
     {
@@ -115,7 +115,7 @@ internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, I
 
     /// <summary>Counts the versions of a key that belong in the snapshot. The snapshot includes the key's live version at the dropped revision, if any, and all
     /// later versions up to the snapshot's revision.</summary>
-    /// <returns>The position of the first such version; the position of the next key if there is none.</returns>
+    /// <returns>The position of the first version to write. If the key has none, the position of the next key.</returns>
     private IndexCursor BeginKey(in KeyVersion oldest, IndexCursor at)
     {
         ReadOnlySpan<byte> key = oldest.Key;

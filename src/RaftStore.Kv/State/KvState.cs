@@ -28,11 +28,11 @@ internal sealed class KvState
     /// thread's time.</summary>
     internal const int TrimsPerMs = 32;
 
-    /// <summary>The maximum elapsed time that counts towards an entry's share, in milliseconds. Multiplied by <see cref="TrimsPerMs"/>, this is about a
-    /// thousand events, which take a few milliseconds to drop.</summary>
+    /// <summary>The maximum elapsed time that counts towards an entry's share, in milliseconds. At <see cref="TrimsPerMs"/>, this allows about a thousand
+    /// events, which take a few milliseconds to drop.</summary>
     internal const int TrimWindowMs = 32;
 
-    /// <summary>Since rules version 3, an entry's share is counted in units, and dropping an event costs this many. An event that created a key costs only 1
+    /// <summary>The cost of dropping one event, in the units that measure an entry's share since rules version 3. An event that created a key costs only 1
     /// unit, because dropping it frees no version.</summary>
     private const int PartsPerTrim = 16;
 
@@ -41,10 +41,10 @@ internal sealed class KvState
     // The position of the oldest event that is not dropped.
     private long _oldestEvent;
 
-    // The bytes of the versions that the dropped revision replaced.
+    // The total size of the versions that were overwritten or deleted at DroppedRevision.
     private long _droppedBytes;
 
-    // How many changes the current entry has made, and the used bytes before the entry began.
+    // The current entry's number of changes, and the value of UsedBytes before the entry began.
     private int _changes;
     private long _usedBytesBefore;
 
@@ -89,7 +89,7 @@ internal sealed class KvState
     /// <summary>Users, roles and tokens.</summary>
     internal AuthTable Auth { get; }
 
-    /// <summary>The quotas of prefixes. Every change of a key is charged to them, but only commands enforce them.</summary>
+    /// <summary>The quotas of prefixes. This class updates their usage whenever a key changes; the commands enforce the limits.</summary>
     internal QuotaTable Quotas { get; }
 
     /// <summary>The active settings; only an entry changes them.</summary>
@@ -134,22 +134,22 @@ internal sealed class KvState
     /// <summary>The sums over all versions.</summary>
     internal ref readonly VersionTotals Totals => ref _totals;
 
-    /// <summary>The cost of the versions that are not live, as <see cref="KvLimits.MaxHistoryBytes"/> counts it.</summary>
+    /// <summary>The size of old versions and tombstones, which <see cref="KvLimits.MaxHistoryBytes"/> limits.</summary>
     internal long HistoryBytes => IsV3 ? _totals.HistoryCost : _totals.HistoryCostBeforeV3;
 
     /// <summary>The bytes charged to the quota: keys, values, history and tables.</summary>
     internal long UsedBytes => LiveBytes + (IsV3 ? HistoryBytes : 0);
 
-    /// <summary>The part of <see cref="UsedBytes"/> that cannot be dropped to admit a put. Since rules version 3, this excludes history.</summary>
+    /// <summary>The part of <see cref="UsedBytes"/> that cannot be freed to make room for a put. Since rules version 3, this excludes history.</summary>
     internal long LiveBytes => Tables.StoredBytes + (IsV3 ? _totals.LiveCost + Leases.ExtraBytes + Results.ExtraBytes : _totals.StoredBytes);
 
     /// <inheritdoc cref="Reads.KvView.IsFull"/>
     internal bool IsFull => Limits.EffectiveQuotaBytes - LiveBytes <= _freeBytesAtRefusal;
 
-    /// <summary>The id of the latest change. A read as of this id sees the current state.</summary>
+    /// <summary>The id of the latest change. Pass it to a lookup to read the current state.</summary>
     internal ChangeId LastChange => _hasRevision ? new ChangeId(Revision, _changes - 1) : ChangeId.EndOf(Revision);
 
-    /// <summary>The condition that automatic compaction is waiting for.</summary>
+    /// <summary>Whether automatic compaction needs more time, needs more entries, or has nothing to drop.</summary>
     internal CompactionBlocker CompactionBlocker => OldestEvent is not { } oldest ? CompactionBlocker.Nothing
         : MayDrop(oldest) ? CompactionBlocker.Entries
         : Revision - oldest.ModRevision >= Limits.MinHistoryRevisions && Limits.HistoryAgeMs != KvLimits.None ? CompactionBlocker.Time
@@ -268,7 +268,7 @@ internal sealed class KvState
 
     /// <summary>Drops the entry's share of history, then ends the entry.</summary>
     /// <param name="maxEvents">Maximum number of events to drop in this call.</param>
-    /// <returns>False if there is more to drop: the entry has not ended.</returns>
+    /// <returns>True if the entry has ended; false if more history must be dropped first.</returns>
     internal bool TryEndEntry(int maxEvents)
     {
         Versions.EndUnsorted();

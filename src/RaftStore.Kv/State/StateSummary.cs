@@ -15,7 +15,7 @@ internal sealed record StateSummary
     /// <summary>History has been dropped up to this revision.</summary>
     internal required long DroppedRevision { get; init; }
 
-    /// <summary>How many events earlier entries have dropped beyond their share. This excess is deducted from the next entry's share.</summary>
+    /// <summary>How far earlier entries exceeded their limit on dropped events. The next entry's limit is reduced by this amount.</summary>
     internal required long OwedTrims { get; init; }
 
     /// <summary>The last applied entry.</summary>

@@ -17,7 +17,7 @@ internal record struct VersionTotals
     /// <summary>Bytes of keys and values, including the key of each tombstone.</summary>
     internal long StoredBytes { get; private set; }
 
-    /// <summary>The number of keys that have a version, including deleted keys. The owner of this struct maintains the count.</summary>
+    /// <summary>The number of keys that have a version, including deleted keys. The caller must update this count.</summary>
     internal long Keys { get; set; }
 
     internal long LiveKeys { get; private set; }
@@ -27,7 +27,7 @@ internal record struct VersionTotals
     /// <summary>The bytes charged to the quota for live versions since rules version 3.</summary>
     internal readonly long LiveCost => _liveBytes + (LiveKeys * KvLimits.VersionOverheadBytes);
 
-    /// <summary>The bytes charged to the quota for non-live versions since rules version 3. A tombstone has no key of its own in memory.</summary>
+    /// <summary>The bytes charged to the quota for non-live versions since rules version 3. Excludes tombstones' keys, which take no extra memory.</summary>
     internal readonly long HistoryCost
         => StoredBytes - _liveBytes - _tombstoneKeyBytes + (_superseded * KvLimits.VersionOverheadBytes) + (_tombstones * KvLimits.TombstoneBytes);
 
@@ -71,8 +71,8 @@ internal record struct VersionTotals
         }
     }
 
-    /// <summary>Hashes a version's replicated data. The ordinal shares a field with the key length, so a version with ordinal 0 has the same hash as in builds
-    /// that had no ordinals.</summary>
+    /// <summary>Hashes a version's replicated data. The ordinal is packed into the same word as the key length. An ordinal of 0 thus leaves the hash the same
+    /// as in older builds, which had no ordinals.</summary>
     private static UInt128 Hash(in KvItemSpan version)
     {
         VersionMetadata stamp = version.Stamp;

@@ -7,13 +7,13 @@ using RaftStore.Kv.State;
 namespace RaftStore.Kv.Store;
 
 /// <summary>The replicated state machine. One thread applies entries; any thread can read through <see cref="OpenReader"/>.</summary>
-/// <remarks>The keys are in native memory. <see cref="Dispose"/> frees that memory at once. Without that call, finalizers free it later.</remarks>
+/// <remarks>The keys are in native memory. <see cref="Dispose"/> frees that memory at once. Otherwise finalizers free it later.</remarks>
 public sealed class KvStore : IDisposable
 {
     /// <summary>The state hash is recorded each time the applied index is a multiple of this.</summary>
     public const int RecordedHashInterval = 1000;
 
-    /// <summary>How many recorded hashes are kept. Two nodes can compare hashes even if they are 15,000 entries apart.</summary>
+    /// <summary>How many recorded hashes are kept. This is enough for two nodes to compare hashes while one lags by 15,000 entries.</summary>
     public const int MaxRecordedHashes = 16;
 
     /// <summary>See <see cref="CheckReaders"/>.</summary>
@@ -68,11 +68,11 @@ public sealed class KvStore : IDisposable
     /// <summary>The number of live and retained versions. Apply thread only.</summary>
     public long VersionCount => _state.Totals.Versions;
 
-    /// <summary>The state hashes recorded at the last few multiples of 1,000, as of the last <see cref="Publish"/>, newest last. A store loaded from a snapshot
-    /// has no hashes from before the snapshot. Thread-safe.</summary>
+    /// <summary>The most recent state hashes as of the last <see cref="Publish"/>, newest last. A hash is recorded every 1,000 entries. A store loaded from a
+    /// snapshot has no hashes from before the snapshot. Thread-safe.</summary>
     public IReadOnlyList<StateHash> RecordedHashes => Current.RecordedHashes;
 
-    /// <summary>The condition that automatic compaction is waiting for. Apply thread only.</summary>
+    /// <summary>Whether automatic compaction needs more time, needs more entries, or has nothing to drop. Apply thread only.</summary>
     public CompactionBlocker CompactionBlocker => _state.CompactionBlocker;
 
     /// <summary>Milliseconds of cluster time until the oldest revision reaches <see cref="KvLimits.HistoryAgeMs"/>; 0 if it already has. Apply thread
@@ -82,8 +82,8 @@ public sealed class KvStore : IDisposable
     /// <summary>True if there are leases. Apply thread only.</summary>
     public bool HasLeases => _state.Leases.Count > 0;
 
-    /// <summary>The cluster time at which the leader of a term should propose <see cref="ExpireLeasesCommand"/>. It is 0 if the leader has not yet proposed
-    /// that command in its term, and <see cref="long.MaxValue"/> if there is nothing to do. Apply thread only.</summary>
+    /// <summary>The cluster time at which the leader should next propose <see cref="ExpireLeasesCommand"/>. Returns 0 if there are leases and the command has
+    /// not run in the given term yet. Returns <see cref="long.MaxValue"/> if there is nothing to do. Apply thread only.</summary>
     public long ExpiryMs(long term)
     {
         if (HasLeases && _state.Leases.Term != term)
@@ -127,7 +127,7 @@ public sealed class KvStore : IDisposable
 
     /// <summary>Starts to apply an entry; <see cref="Continue"/> completes it. An empty command (a no-op) only advances the index. The effect is invisible
     /// until <see cref="Publish"/>.</summary>
-    /// <param name="index">One more than the last index; any other value violates an invariant.</param>
+    /// <param name="index">The entry's index, which must be the last applied index plus 1.</param>
     /// <param name="clusterTimeMs">Cluster time of the entry's batch; never less than the previous entry's.</param>
     /// <param name="command">A command encoded by one of the command types, or empty. An undecodable command comes from a newer build, and stops the
     /// node.</param>
@@ -149,8 +149,8 @@ public sealed class KvStore : IDisposable
         }
     }
 
-    /// <summary>Continues with the current entry. Most entries need one call. An entry that touches many keys may take several, so that the apply thread can do
-    /// other work in between.</summary>
+    /// <summary>Continues with the current entry. Most entries need one call. An entry that touches many keys may need several calls, so that the apply thread
+    /// can do other work in between.</summary>
     /// <param name="maxVersions">Maximum number of versions to write or drop; above 0.</param>
     /// <param name="result">The result for the proposer, once the entry is done.</param>
     /// <returns>True once the entry is done.</returns>
@@ -188,8 +188,8 @@ public sealed class KvStore : IDisposable
     }
 
     /// <summary>Opens a read scope on the latest view. Thread-safe.</summary>
-    /// <param name="continued">A previous reader that is still open. If it belongs to this store, the new reader can list changes as far back as the previous
-    /// one.</param>
+    /// <param name="continued">A previous reader that is still open. The new reader can list all changes that the previous reader can. Ignored if it belongs to
+    /// another store.</param>
     /// <returns>Null once the store is disposed.</returns>
     public KvReader? OpenReader(ReaderKind kind = ReaderKind.Client, KvReader? continued = null)
     {

@@ -1,6 +1,6 @@
 namespace RaftStore.Kv.Tables;
 
-/// <summary>Records whether the store was compacted at revision 0. That compaction drops nothing, but as in etcd it succeeds only once.</summary>
+/// <summary>Records whether the store was compacted at revision 0. Doing so drops nothing, but a second attempt must fail, as in etcd.</summary>
 internal sealed class CompactionTable : StateTable
 {
     private static readonly CompactionView Never = new(isZeroCompacted: false);

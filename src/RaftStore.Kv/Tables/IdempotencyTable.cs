@@ -4,7 +4,7 @@ using System.Globalization;
 namespace RaftStore.Kv.Tables;
 
 /// <summary>The results of commands that had an idempotency key. Results are never evicted early. Instead, a full table rejects new keys.</summary>
-/// <param name="leases">Records which keys of a session are settled. A key is settled once its result may be discarded.</param>
+/// <param name="leases">Tracks each session's settled idempotency keys: the keys whose results may be discarded.</param>
 internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
 {
     /// <summary>Maximum number of results.</summary>
@@ -36,7 +36,8 @@ internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
     internal long ExtraBytes => _results.Count * ObjectBytes;
 
     /// <summary>True if the table accepts no more keys from this account. Anonymous callers (account 0) may fill the whole table.</summary>
-    /// <param name="quotaBytes">The store's quota. The records and their memory overhead are each limited to 1/16 of it, or to 1 MiB if that is more.</param>
+    /// <param name="quotaBytes">The store's quota. The records may use 1/16 of the quota, but at least 1 MiB. Their memory overhead has its own, equal
+    /// limit.</param>
     internal bool IsFullFor(long account, long quotaBytes = long.MaxValue)
     {
         long maxBytes = Math.Clamp(quotaBytes / 16, 1 << 20, MaxBytes);
@@ -110,8 +111,8 @@ internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
         return true;
     }
 
-    /// <summary>An account may use only as much as is still free, so it can fill at most half of the table (the dynamic threshold of Choudhury and Hahne,
-    /// 1998). Every account also gets a small minimum, even in a full table, so the table can reach twice its <paramref name="capacity"/>.</summary>
+    /// <summary>Limits an account's usage to the table's remaining free space, so one account can fill at most half of the table (Choudhury and Hahne, 1998).
+    /// Every account is also guaranteed a small minimum, so the table can grow to twice its <paramref name="capacity"/>.</summary>
     private static long ShareOf(long capacity, long used) => Math.Max(capacity - used, capacity / AuthView.MaxRecords);
 
     private void Remove(IdempotencyRecord result)
@@ -163,7 +164,7 @@ internal readonly record struct IdempotencyKey(long Account, string Text) : ICom
         return IsValid(key.Text) ? key : null;
     }
 
-    /// <summary>The form in snapshots: <c>ACCOUNT KEY</c>, or only the key for account 0.</summary>
+    /// <summary>Formats the key as snapshots store it: <c>ACCOUNT KEY</c>, or only the key for account 0.</summary>
     public override string ToString() => Account == 0 ? Text : string.Create(CultureInfo.InvariantCulture, $"{Account} {Text}");
 
     /// <inheritdoc/>

@@ -21,7 +21,7 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleK
     /// <summary>The attached keys, in byte order.</summary>
     public IReadOnlyCollection<byte[]> Keys => KeySet;
 
-    /// <summary><see cref="Keys"/>, with the operations that the apply thread needs.</summary>
+    /// <summary>The set behind <see cref="Keys"/>, for use by the apply thread.</summary>
     internal PackedKeySet KeySet { get; init; } = PackedKeySet.Empty;
 
     /// <summary>The account that granted the lease; 0 if the caller was anonymous.</summary>

@@ -6,9 +6,9 @@ namespace RaftStore.Kv.Tables;
 /// loading.</summary>
 /// <remarks>A lease expires once its TTL has passed since its last renewal. Clients cannot renew while there is no leader, so each new leader extends all
 /// leases. The table records the time of this extension, and no lease ends during the grace period that follows (<see cref="LeaseExtension"/>).
-/// <para>An extension does not rebuild the expiry queue, so a lease's queued time may be earlier than its real expiry, but never later. The lease at the head
-/// of the queue is requeued if its queued time is out of date; otherwise it is the next to expire. All nodes therefore expire the same leases in the same
-/// order, although their queues may differ.</para></remarks>
+/// <para>An extension does not rebuild the expiry queue, so a lease may be queued with too early a time, but never too late a time. If the first lease in the
+/// queue has an outdated time, it is requeued. Otherwise it is the next to expire. All nodes therefore expire leases in the same order, even if their queues
+/// differ.</para></remarks>
 internal sealed class LeaseTable : StateTable
 {
     private readonly SortedSet<(long QueuedExpiryMs, long Id)> _order = [];
@@ -39,7 +39,7 @@ internal sealed class LeaseTable : StateTable
     /// <summary>The lease with that id; null if there is none.</summary>
     internal KvLease? Find(long id) => _leases.GetValueOrDefault(id);
 
-    /// <summary>Whether an account may create <c>more</c> additional leases.</summary>
+    /// <summary>True if an account may create the given number of additional leases.</summary>
     internal bool Allow(KvLimits limits, long account, int more = 1) =>
         limits.MaxClientLeases == 0 || more == 0 || _countOf.GetValueOrDefault(account) + more <= limits.MaxClientLeases;
 
@@ -66,7 +66,7 @@ internal sealed class LeaseTable : StateTable
     /// <summary>Restarts a lease's time to live at the given cluster time.</summary>
     internal void Renew(KvLease lease, long nowMs, long? ttlMs = null)
     {
-        // All entries of a batch have the same time, and each write of a session renews the session's lease.
+        // Skip redundant renewals. They are common: every write in a session renews its lease, and all entries of a batch have the same time.
         if (lease.RenewedMs == nowMs && (ttlMs ?? lease.TtlMs) == lease.TtlMs)
         {
             return;
@@ -122,7 +122,7 @@ internal sealed class LeaseTable : StateTable
     }
 
     /// <summary>Performs one step of the search for an expired lease.</summary>
-    /// <param name="ended">The lease, or null if this step only requeued a lease.</param>
+    /// <param name="ended">The expired lease; null if this step only corrected a lease's position in the expiry queue.</param>
     /// <returns>False if no lease has ended.</returns>
     internal bool TryFindExpired(long nowMs, out KvLease? ended)
     {
@@ -145,7 +145,7 @@ internal sealed class LeaseTable : StateTable
     }
 
     /// <summary>Moves a key from one lease to another; 0 stands for no lease.</summary>
-    /// <returns>False if the lease with id <paramref name="to"/> does not exist.</returns>
+    /// <returns>False if the target lease does not exist.</returns>
     internal bool Move(ReadOnlySpan<byte> key, long from, long to)
     {
         if (from == to)
@@ -217,7 +217,7 @@ internal sealed class LeaseTable : StateTable
 }
 
 /// <summary>Records when a new leader extended all leases.</summary>
-/// <param name="KeepsTimeLeft">False before rules version 4, where an extension restarts every lease's full time to live.</param>
+/// <param name="KeepsTimeLeft">True if leases keep their remaining TTL (since rules version 4). False if the extension restarts their full TTL.</param>
 internal readonly record struct LeaseExtension(long Term, long RenewedMs, bool KeepsTimeLeft = false)
 {
     /// <summary>The grace period for lease holders to reconnect, in milliseconds. It is capped at the lease's TTL.</summary>
@@ -293,7 +293,7 @@ public sealed class LeasesView : TableView
             unchecked((ulong)lease.Id), (ulong)lease.TtlMs, (ulong)lease.RenewedMs, lease.Kind, (ulong)lease.SettledUpTo, (ulong)lease.Owner,
         ]);
 
-    /// <summary>Reads a record: a lease, or the leader's extension if <paramref name="lease"/> is null.</summary>
+    /// <summary>Reads a record, which holds either a lease or the leader's extension. For an extension, <paramref name="lease"/> is set to null.</summary>
     /// <returns>False if the record is invalid.</returns>
     internal static bool TryRead(ReadOnlySpan<byte> record, out LeaseExtension leader, out KvLease? lease)
     {

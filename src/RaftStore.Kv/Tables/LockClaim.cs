@@ -6,8 +6,8 @@ namespace RaftStore.Kv.Tables;
 /// <param name="Name">The lock's name.</param>
 /// <param name="Owner">A name that the client chooses; may be empty.</param>
 /// <param name="Lease">The claim's lease. The claim ends when this lease ends.</param>
-/// <param name="Ticket">The id of the last request for this claim. It is stored negated once that request has been given the fencing token. It becomes 0 if
-/// another request is given the token too, so that cancelling either request does not release the lock.</param>
+/// <param name="Ticket">The id of the last request for this claim. The id is negated once that request has received the fencing token. If a second request also
+/// receives the token, the ticket becomes 0, so that cancelling one of them cannot release the lock.</param>
 /// <param name="Token">The fencing token, which is the revision at which the claim acquired the lock; 0 while waiting. Tokens only increase.</param>
 /// <remarks>
 /// A record in a snapshot:

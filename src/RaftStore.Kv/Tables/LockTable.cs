@@ -23,7 +23,7 @@ internal sealed class LockTable : StateTable
     /// <summary>The claim with that lease, or null.</summary>
     internal LockClaim? Find(long lease) => _nameByLease.TryGetValue(lease, out string? name) ? _locks[name].Claims[lease] : null;
 
-    /// <summary>An owner's claim on a lock; null if there is none, or the owner has no name.</summary>
+    /// <summary>An owner's claim on a lock; null if there is none, or if the owner's name is empty.</summary>
     internal LockClaim? Find(string name, string owner) =>
         owner.Length > 0 && _leaseByOwner.TryGetValue(OwnerKey(name, owner), out long lease) ? Find(lease) : null;
 

@@ -6,7 +6,7 @@ namespace RaftStore.Kv.Tables;
 /// <summary>A user's password login, identified by its token.</summary>
 /// <param name="Hash">The token's hash.</param>
 /// <param name="Account">The user's number.</param>
-/// <param name="SecretRevision">The revision of the user's password; see <see cref="AuthAccount"/>.</param>
+/// <param name="SecretRevision">The auth revision at which the user's password was set; see <see cref="AuthAccount"/>.</param>
 /// <param name="ExpiresMs">When the token expires, in milliseconds since 1970.</param>
 public readonly record struct Login(UInt128 Hash, long Account, long SecretRevision, long ExpiresMs)
 {

@@ -5,15 +5,15 @@ namespace RaftStore.Kv.Tables;
 /// <summary>A change in the usage of a quota; negative if the usage shrinks.</summary>
 internal readonly record struct QuotaGrowth(long Bytes, long Keys)
 {
-    /// <summary>The growth if one key changes. The sizes include the key, and are 0 while the key does not exist.</summary>
+    /// <summary>Computes the change in usage for one key. Each size is the length of key plus value, or 0 if the key does not exist.</summary>
     internal static QuotaGrowth Of(int bytesBefore, int bytesAfter) => new(bytesAfter - bytesBefore, Math.Sign(bytesAfter) - Math.Sign(bytesBefore));
 
     public static QuotaGrowth operator +(QuotaGrowth left, QuotaGrowth right) => new(left.Bytes + right.Bytes, left.Keys + right.Keys);
 }
 
 /// <summary>The quotas of prefixes, and their usage.</summary>
-/// <remarks>The quotas are sorted by prefix, and each one points to the next quota that encloses it. So a key's quotas are found with one binary search. A
-/// write only changes counters, and allocates nothing. <see cref="Freeze"/> then updates the view for the quotas that have changed.</remarks>
+/// <remarks>The quotas are sorted by prefix, and each links to its nearest enclosing quota. One binary search thus finds all quotas of a key. A write only
+/// changes counters, and allocates nothing. <see cref="Freeze"/> then updates the view for the quotas that have changed.</remarks>
 internal sealed class QuotaTable : StateTable
 {
     private readonly List<Meter> _meters = [];
@@ -29,7 +29,7 @@ internal sealed class QuotaTable : StateTable
     /// <summary>The quota of exactly this prefix, or null.</summary>
     internal PrefixQuota? Find(ReadOnlySpan<byte> prefix) => Search(prefix) is >= 0 and int position ? _meters[position].Read() : null;
 
-    /// <summary>The quota with the longest prefix of a key, or null. <see cref="Meter.Outer"/> leads to the key's other quotas.</summary>
+    /// <summary>Finds the quota with the longest matching prefix, or null. Follow <see cref="Meter.Outer"/> for the key's other quotas.</summary>
     internal Meter? Innermost(ReadOnlySpan<byte> key)
     {
         int position = Search(key);
@@ -51,7 +51,7 @@ internal sealed class QuotaTable : StateTable
         return null;
     }
 
-    /// <summary>Counts a refusal, and returns the quota for the result.</summary>
+    /// <summary>Counts a refused write, and returns the quota to report to the client.</summary>
     internal PrefixQuota Refuse(Meter meter)
     {
         meter.Refusals++;
@@ -129,7 +129,7 @@ internal sealed class QuotaTable : StateTable
         return true;
     }
 
-    /// <returns>The position of the prefix, or the complement of the position where it belongs.</returns>
+    /// <returns>The position of the prefix if found; otherwise the bitwise complement of its insertion point.</returns>
     private int Search(ReadOnlySpan<byte> prefix)
     {
         int low = 0;
@@ -148,9 +148,9 @@ internal sealed class QuotaTable : StateTable
         return ~low;
     }
 
-    /// <summary>The innermost quota of a key that sorts just before a position.</summary>
-    /// <remarks>Everything that sorts between a prefix and one of its keys also has that prefix. So the key's quotas are among those of its
-    /// predecessor.</remarks>
+    /// <summary>Finds the innermost quota of a key, given the key's insertion point in the sorted list.</summary>
+    /// <remarks>In sorted order, all strings with the same prefix are adjacent. So every quota that covers the key is either the preceding quota in the list or
+    /// a quota that encloses it.</remarks>
     private Meter? Enclosing(int position, ReadOnlySpan<byte> key)
     {
         Meter? meter = position > 0 ? _meters[position - 1] : null;
@@ -176,10 +176,10 @@ internal sealed class QuotaTable : StateTable
     {
         internal ReadOnlyMemory<byte> Prefix { get; } = quota.Prefix;
 
-        /// <summary>The quota with the next shorter prefix, or null.</summary>
+        /// <summary>The nearest enclosing quota, or null.</summary>
         internal Meter? Outer { get; set; }
 
-        /// <summary>The position in the order of prefixes.</summary>
+        /// <summary>This quota's index in the sorted list.</summary>
         internal int Position { get; set; }
 
         internal QuotaGrowth Used { get; set; } = new(quota.UsedBytes, quota.UsedKeys);
@@ -189,7 +189,7 @@ internal sealed class QuotaTable : StateTable
         /// <summary>True if the table's view is out of date for this quota.</summary>
         internal bool IsChanged { get; set; }
 
-        /// <summary>A limit refuses only growth, so that a prefix above its quota can shrink.</summary>
+        /// <summary>True if the change fits the limits. A decrease always fits, so that a prefix over its quota can shrink.</summary>
         internal bool Allows(QuotaGrowth growth)
             => (growth.Bytes <= 0 || Used.Bytes + growth.Bytes <= quota.MaxBytes) && (growth.Keys <= 0 || Used.Keys + growth.Keys <= quota.MaxKeys);
 
@@ -214,7 +214,7 @@ public sealed class QuotasView : TableView
 
     internal override long Count => Items.Count;
 
-    /// <summary>The same quotas with a usage of 0. Unlike this view, the result changes only when an administrator changes a quota.</summary>
+    /// <summary>Returns a copy with all usage set to 0. The copy depends only on the configured quotas, not on the stored keys.</summary>
     internal QuotasView WithoutUsage()
     {
         ImmutableList<PrefixQuota> limits = Items.ConvertAll(quota => quota with { UsedBytes = 0, UsedKeys = 0 });

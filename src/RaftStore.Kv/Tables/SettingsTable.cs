@@ -5,7 +5,7 @@ internal sealed class SettingsTable : StateTable
 {
     private SettingsView _view = new(KvLimits.Default);
 
-    // The last setting restored from a snapshot.
+    // The id of the last setting restored from a snapshot.
     private int _restored;
 
     /// <summary>The active settings; only an entry changes them.</summary>

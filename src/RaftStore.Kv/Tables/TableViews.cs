@@ -13,7 +13,7 @@ internal sealed class TableViews : IEquatable<TableViews>
         }
     }
 
-    /// <summary>Creates empty tables with an expected hash. The tables must match that hash after loading.</summary>
+    /// <summary>Creates a placeholder that holds only the expected hash of the tables, as read from a snapshot header.</summary>
     internal TableViews(UInt128 hash)
     {
         All = [];

@@ -11,7 +11,7 @@ public static class BootstrapCodec
     /// longest names and addresses.</summary>
     public const int MaxLengthBytes = 32 << 10;
 
-    /// <summary>Maximum number of initial members. All of them become voters, and a larger cluster is not practical.</summary>
+    /// <summary>Maximum number of initial members. Every initial member becomes a voter, and more voters are not practical.</summary>
     public const int MaxInitialMembers = 31;
 
     /// <summary>The longest address, in characters: a DNS name (253) and a port.</summary>

@@ -26,7 +26,7 @@ internal sealed class BootstrapPeer(Member member)
     public string? Error { get; set; }
 
     /// <summary>Handles a message from the peer.</summary>
-    /// <returns>True if the peer's state changed, or if the peer needs a new echo.</returns>
+    /// <returns>True if the peer's state changed, or if the peer sent a new challenge for this node to echo.</returns>
     public bool Receive(BootstrapStatus status, long nowMs, Func<ulong> random)
     {
         bool isNewIncarnation = status.Incarnation != _incarnation || Challenge == 0;

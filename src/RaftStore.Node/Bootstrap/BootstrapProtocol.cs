@@ -13,18 +13,17 @@ namespace RaftStore.Node.Bootstrap;
 /// <item>If a member is forming c and meets a formed node of c, the member persists "formed". This is safe because no node is formed until all members have
 /// confirmed c.</item>
 /// </list>
-/// <para>Only a formed node votes. <b>Why no node votes in two clusters:</b> let c and c' be formed. Every initial member of c' was once durably forming c'. No
-/// such member was formed at that time, because "formed" is final. Suppose that a member moved from forming c to forming c'. It has left c for good: only a
-/// message from an earlier run of the coordinator could propose c again, and members ignore such messages (<see cref="BootstrapPeer"/>). So a member that
-/// confirmed c' is never formed in c.</para>
-/// <para><b>Why the same members never form two clusters:</b> suppose that the list of c' contains the coordinator of c. If no disk was lost, that coordinator
-/// is never formed in c, as shown above. But it is the first member to be formed in c, which is a contradiction. Now suppose that the coordinator lost its
-/// disk. If it was the only formed member, c had a single vote, and a quorum needs at least two. If another member of both lists was formed, that member
-/// reports "formed", and c' never begins. Lists that only overlap can form two clusters, if the shared members are restarted with the second list before they
-/// are formed. Those members then vote only in the second cluster.</para>
-/// <para><b>Crashes:</b> a coordinator that restarts while forming continues with the same c. An id is tied to one member list and one coordinator, so a list
-/// only ever gets one id unless a disk is lost. If the list has changed at the restart, the coordinator picks a new id, which the argument above covers as
-/// c'.</para>
+/// <para>Only a formed node votes. <b>Why no node votes in two clusters:</b> let c and c' be two formed clusters. Every initial member of c' has persisted
+/// "forming c'". "Formed" is final, so no such member was formed in c before that. Nor can one return to c afterwards: only an earlier run of the coordinator
+/// could propose c again, and members ignore messages from earlier runs (<see cref="BootstrapPeer"/>). So a member that confirmed c' is never formed in
+/// c.</para>
+/// <para><b>Why the same members never form two clusters:</b> suppose that the coordinator of c is also an initial member of c'. A coordinator is the first
+/// member to be formed, so it is formed in c. As shown above, it cannot also confirm c' unless it lost its disk. Suppose that it did lose its disk. If no other
+/// member was formed, c had a single vote, which is not a quorum. If another member of both lists was formed, its "formed" status prevents c' from starting.
+/// Lists that only overlap can form two clusters, if the shared members are restarted with the second list before they are formed. Those members then vote only
+/// in the second cluster.</para>
+/// <para><b>Crashes:</b> a coordinator that restarts while forming continues with the same c. Each member list has one coordinator, so it gets only one id
+/// unless a disk is lost. If the coordinator restarts with a different list, it picks a new id. The arguments above then apply, with the new id as c'.</para>
 /// <para><b>Lost disks:</b> if a member that is not yet formed finds its own name in another formed cluster, it stops. It may have voted in that cluster and
 /// then lost its disk.</para>
 /// </remarks>
@@ -160,8 +159,8 @@ public sealed class BootstrapProtocol
         Met = [.. _others.Where(IsMet).Select(other => other.Member.Name)],
     };
 
-    /// <summary>The cluster id that this node has durably confirmed for its list of initial members. It reflects the last completed write, even while a new
-    /// identity is being written.</summary>
+    /// <summary>The cluster id that this node has durably confirmed for its list of initial members. While a new identity is being written, this is still the
+    /// old value.</summary>
     private ClusterId ConfirmedCluster =>
         _identity is not null && InitialCluster.AreEqual(_identity.InitialMembers, _initialMembers)
             ? _identity.Cluster

@@ -141,7 +141,7 @@ public sealed class BootstrapState
         }
     }
 
-    // The bootstrap protocol knows no roles, and its list must name this node. Other read replicas would only make the list long.
+    // Omit other read replicas to keep the list short. This node must stay listed, without the read replica flag, which the bootstrap protocol lacks.
     private static Configuration ListOf(NodeIdentity identity) => new(identity.InitialMembers.Members
         .Where(member => !member.IsReadReplica || member.Id == identity.Node).Select(member => member with { IsReadReplica = false }));
 }

@@ -7,12 +7,12 @@ namespace RaftStore.Node.Bootstrap;
 /// <remarks>
 /// <para>In each round, a node probes the nodes listed in DNS, the nodes it has met before, and the nodes that have probed it. Each node responds with its
 /// <em>choice</em>: its proposed list of initial members. If any known node is firm, this node adopts that node's choice. Otherwise it chooses the first N
-/// known nodes by name. A node becomes <em>firm</em> once all known nodes report the same choice as its own, in a round that began after it made that choice.
-/// Only a firm node runs <see cref="BootstrapProtocol"/>.</para>
-/// <para><b>Why two nodes cannot bootstrap different lists once one has probed the other:</b> let m be firm on list L, and x on list L'. Let P(n) be the time
-/// when node n last changed its choice. Suppose m probed x in the round that made m firm, which began after P(m). Node x must have reported L, so it changed to
-/// L' later: P(x) is after P(m). The probe also made m known to x, so x must probe m after P(x) to become firm. By then m reports L, not L', so x cannot become
-/// firm. ADR 10 has the full argument and its limits.</para>
+/// known nodes by name. A node becomes <em>firm</em> once all known nodes agree with its choice. Only rounds that began after it made the choice count. Only a
+/// firm node runs <see cref="BootstrapProtocol"/>.</para>
+/// <para><b>Why two nodes cannot bootstrap different lists once one has probed the other:</b> suppose that node m is firm on list L, and that m probed node x
+/// in the round that made m firm. Node x must have reported L, so x can choose another list L' only after m has chosen L. The probe also made m known to x. To
+/// become firm on L', x must therefore probe m after choosing L'. But m then reports L, so x cannot become firm on L'. ADR 10 has the full argument and its
+/// limits.</para>
 /// </remarks>
 public sealed class PeerDiscovery
 {

@@ -38,7 +38,7 @@ public sealed record PeerInfo
     /// <summary>True if the node's choice of <see cref="InitialMembers"/> is firm. A firm choice changes only if other nodes disagree.</summary>
     public bool IsFirm { get; init; }
 
-    /// <summary>The machine's addresses on which the node does not listen, because it listens only on the other IP version. DNS may still list them.</summary>
+    /// <summary>If the node listens only on IPv4 or only on IPv6, the machine's addresses of the other family. DNS may still list them.</summary>
     public IReadOnlyList<string> UnboundAddresses { get; init; } = [];
 
     /// <summary>True if an operator has already added the probe's sender to this node's cluster, as a new or replacement learner.</summary>

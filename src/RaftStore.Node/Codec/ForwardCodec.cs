@@ -15,7 +15,7 @@ internal static class ForwardCodec
     /// <summary>The length of a sampled command's trace context in a frame, in bytes.</summary>
     public const int TraceBytes = sizeof(uint) + TraceIdBytes + SpanIdBytes;
 
-    /// <summary>The bit of a command's timeout that holds <see cref="ForwardedCommand.RecordsOrigin"/>. Older builds refuse it.</summary>
+    /// <summary><see cref="ForwardedCommand.RecordsOrigin"/> is sent in the top bit of the timeout field. Older builds reject this bit.</summary>
     private const uint RecordsOriginBit = 1u << 31;
 
     private const int TraceIdBytes = 16;

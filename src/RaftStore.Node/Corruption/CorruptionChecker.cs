@@ -6,16 +6,16 @@ namespace RaftStore.Node.Corruption;
 
 /// <summary>Detects a corrupt state by comparing state hashes with the other members at equal applied indexes. If this node's state is corrupt, the node
 /// quarantines itself. Event loop only.</summary>
-/// <remarks>A read replica compares its state with the other members' states, but its own hash counts for nobody else. Otherwise corrupt replicas could outvote
-/// the voters, and silent replicas would delay every decision.</remarks>
+/// <remarks>A read replica checks its state against the other members' hashes, but they ignore the replica's hash. Otherwise corrupt replicas could outvote the
+/// voters, and silent replicas would delay every decision.</remarks>
 internal sealed class CorruptionChecker(LoopContext context, Applier applier) : LoopComponent
 {
-    /// <summary>How often each member reports its hash, even if the hash has not changed. Periodic reports cover lost messages, new connections and idle
+    /// <summary>How often each member reports its hash, even if the hash has not changed. Periodic reports handle lost messages, new connections and idle
     /// clusters. They cost a few dozen bytes per second per member.</summary>
     private const int ReportMs = 1000;
 
-    /// <summary>For how many applied indexes the members' hashes are kept. This is twice the number of hashes that one node records, to leave room for reports
-    /// from members that are ahead.</summary>
+    /// <summary>The maximum number of applied indexes for which reported hashes are kept. This is twice what one node records, to leave room for reports from
+    /// members that are ahead.</summary>
     private const int MaxIndexes = 2 * KvStore.MaxRecordedHashes;
 
     private readonly SortedDictionary<long, HashVotes> _votes = [];

@@ -212,7 +212,7 @@ internal sealed class StateRepair : LoopComponent
         long index = received.Metadata.LastIncluded.Index;
         if (!IsFetching || index < _minIndex)
         {
-            // Not the snapshot that this repair is waiting for.
+            // The repair is not waiting for this snapshot, so handle it as a regular snapshot.
             _installer.Handle(received);
             return;
         }

@@ -3,12 +3,13 @@ using System.Runtime.InteropServices;
 namespace RaftStore.Node.Fairness;
 
 /// <summary>Orders waiting requests by weighted fair queuing over shuffle-sharded queues. Deterministic, and not thread-safe.</summary>
-/// <remarks>Each connection is dealt a hand of FIFO queues, here called lanes, and a request joins the shortest of them, as in Kubernetes' API Priority and
-/// Fairness (KEP-1040). The lane whose first request would finish first in virtual time is served next (Demers, Keshav and Shenker, 1989). A request's cost
-/// is multiplied by the number of lanes that its client occupies, so more connections do not give a client a larger share.</remarks>
+/// <remarks>Each connection is hashed to a few FIFO queues, called lanes, as in Kubernetes' API Priority and Fairness (KEP-1040). A request joins its
+/// connection's shortest lane. The lane with the earliest virtual finish time is served next (Demers, Keshav and Shenker, 1989). A request's cost is multiplied
+/// by the number of lanes that its client occupies, so more connections do not give a client a larger share.</remarks>
 internal sealed class FairQueue
 {
-    /// <summary>With 500 greedy connections, the chance that they occupy all lanes of another connection is 0.2 %. With one, it is below 1e-13.</summary>
+    /// <summary>Bits in a lane number. The chance that busy connections occupy all of another connection's lanes is 0.2 % for 500 busy connections, and below
+    /// 1e-13 for one.</summary>
     private const int LaneBits = 13;
 
     private const int HandSize = 4;
@@ -78,13 +79,13 @@ internal sealed class FairQueue
         return node.Value;
     }
 
-    /// <summary>Of the lanes whose last request may be rejected, the one that would take longest to drain; null if there is none.</summary>
+    /// <summary>Finds the lane that would take longest to drain, or null. Skips lanes whose last request cannot be rejected.</summary>
     /// <param name="needsBytes">True to consider only requests that hold memory.</param>
     public Lane? MostExpensiveLane(bool needsBytes) => ActiveLanes
         .Where(lane => lane.Requests.Last!.Value is { MaxWaitMs: not null } last && (last.Bytes > 0 || !needsBytes))
         .MaxBy(lane => lane.Cost * _clients[lane.Owner!].Lanes);
 
-    /// <summary>Forgets what each lane was charged, and frees the memory. The queue must be empty.</summary>
+    /// <summary>Clears the lanes' accumulated costs, and frees their memory. The queue must be empty.</summary>
     public void Reset()
     {
         _lanes.Clear();
@@ -124,7 +125,7 @@ internal sealed class FairQueue
         ChangeClient(request.Flow.Client, waiting: sign, lanes: 0);
     }
 
-    /// <summary>Schedules a lane's first request. The lane counts for the client that sent this request.</summary>
+    /// <summary>Schedules a lane's first request. The request's client becomes the lane's owner.</summary>
     private void Activate(Lane lane)
     {
         lane.Owner = lane.First.Flow.Client;
@@ -165,16 +166,16 @@ internal sealed class FairQueue
         /// <summary>The total cost of the waiting requests.</summary>
         public long Cost { get; set; }
 
-        /// <summary>The client for which the lane was last scheduled.</summary>
+        /// <summary>The client that sent the lane's most recently scheduled request.</summary>
         public string? Owner { get; set; }
 
-        /// <summary>How many lanes the owner occupied then.</summary>
+        /// <summary>The cost multiplier: how many lanes the owner occupied when the lane was last scheduled.</summary>
         public int Weight { get; set; }
 
         /// <summary>The virtual start time of the first request.</summary>
         public long Start { get; set; }
 
-        /// <summary>The virtual time at which the work already dispatched from this lane ends.</summary>
+        /// <summary>The virtual finish time of the last request dispatched from this lane.</summary>
         public long Finish { get; set; }
 
         /// <summary>Charges a cost that became known after the request was dispatched.</summary>

@@ -2,20 +2,20 @@ namespace RaftStore.Node.Fairness;
 
 /// <summary>The load of a <see cref="PriorityLevel"/>.</summary>
 /// <param name="Seats">The current limit.</param>
-/// <param name="UsedSeats">The seats of the running requests, including those from the reserve.</param>
+/// <param name="UsedSeats">The seats in use, including reserve seats.</param>
 /// <param name="Waiting">The number of queued requests.</param>
 /// <param name="Queued">How many requests have been queued so far.</param>
-/// <param name="Rejected">How many of those were rejected.</param>
-/// <param name="Waited">Their total time in the queue.</param>
+/// <param name="Rejected">How many queued requests have been rejected so far.</param>
+/// <param name="Waited">The total time that requests have spent in the queue.</param>
 public readonly record struct LevelLoad(long Seats, long UsedSeats, int Waiting, long Queued, long Rejected, TimeSpan Waited);
 
-/// <summary>A number of seats for one kind of work, and a <see cref="FairQueue"/> in front of them. A request starts if any seat is free, even if it needs
-/// more. While nothing waits, taking and releasing seats needs no lock and no allocation. Thread-safe.</summary>
-/// <remarks>Seats are released once per group commit, so even the first request in the queue would wait for most of a commit. A cheap request that arrives
-/// ahead of all waiting ones therefore starts at once, on a small reserve of extra seats. FQ-CoDel treats sparse flows in the same way (RFC 8290).</remarks>
+/// <summary>Limits the concurrency of one kind of work. Running requests hold seats, and the others wait in a <see cref="FairQueue"/>. A request starts if at
+/// least one seat is free, even if it needs several. While nothing waits, taking and releasing seats needs no lock and no allocation. Thread-safe.</summary>
+/// <remarks>Seats are released once per group commit, so even the first request in the queue would wait for most of a commit. To avoid this wait, a cheap
+/// request that sorts first in the queue starts at once, using a small reserve of extra seats. FQ-CoDel (RFC 8290) favors sparse flows too.</remarks>
 public sealed class PriorityLevel : IDisposable
 {
-    /// <summary>The reserve has as many seats as the limit divided by this number.</summary>
+    /// <summary>The size of the reserve is the seat limit divided by this number.</summary>
     private const int ReserveDivisor = 8;
 
     /// <summary>How often waiting requests are checked for timeouts.</summary>
@@ -38,7 +38,7 @@ public sealed class PriorityLevel : IDisposable
     /// <summary>Creates an idle level.</summary>
     /// <param name="name">The name in metrics and messages.</param>
     /// <param name="limit">The number of seats.</param>
-    /// <param name="time">The clock. It affects only who waits, never safety.</param>
+    /// <param name="time">The clock. It affects only scheduling, never correctness.</param>
     public PriorityLevel(string name, AdaptiveLimit limit, TimeProvider time)
     {
         (Name, _limit, _time) = (name, limit, time);
@@ -49,13 +49,13 @@ public sealed class PriorityLevel : IDisposable
     /// <summary>The name in metrics and messages.</summary>
     public string Name { get; }
 
-    /// <summary>The maximum number of waiting requests. The default is that of <see cref="NodeOptions.MaxWaiters"/>.</summary>
+    /// <summary>The maximum number of waiting requests. It has the same default as <see cref="NodeOptions.MaxWaiters"/>.</summary>
     public int MaxWaiting { get; init; } = 100_000;
 
     /// <summary>The maximum memory of the waiting requests, in bytes.</summary>
     public long MaxWaitingBytes { get; init; } = long.MaxValue;
 
-    /// <summary>A level whose turns compete with this level for the processors. If it has a backlog while this level is slow, it is paced.</summary>
+    /// <summary>A less urgent level that competes for the CPU. It is throttled if it has waiting requests while this level's latency is high.</summary>
     public PriorityLevel? Background { get; init; }
 
     /// <summary>True if a new request need not wait.</summary>
@@ -73,13 +73,13 @@ public sealed class PriorityLevel : IDisposable
         }
     }
 
-    /// <summary>Runs a request that was dispatched or rejected. It uses the pool's global queue, so the request does not overtake other work.</summary>
+    /// <summary>Resumes a dispatched or rejected request. Uses the thread pool's global queue, so that the request does not overtake other work.</summary>
     internal Action<QueuedRequest> Resume { get; init; } = static request => ThreadPool.UnsafeQueueUserWorkItem(request, preferLocal: false);
 
     /// <summary>Monotonic microseconds, roughly since 1970.</summary>
     internal long NowUs => _startedUs + (_time.GetElapsedTime(_startedTimestamp).Ticks / TimeSpan.TicksPerMicrosecond);
 
-    /// <summary>A paced level also gives up half of its seats, so that its turns never occupy all processors at once.</summary>
+    /// <summary>The effective seat limit. It is halved while the level is throttled, so that the level never occupies all processors.</summary>
     private long Limit => _pacer.IsPacing ? (_limit.Seats + 1) / 2 : _limit.Seats;
 
     /// <summary>Takes seats without waiting. If that fails, await a <see cref="QueuedRequest"/>.</summary>
@@ -117,11 +117,11 @@ public sealed class PriorityLevel : IDisposable
 
             while (_queue.Count > MaxWaiting || _queue.Bytes > MaxWaitingBytes)
             {
-                // Make room at the expense of the greediest flow, not of whoever comes next.
+                // Reject a request from the lane with the largest backlog, rather than the request that has just arrived.
                 FairQueue.Lane? lane = _queue.MostExpensiveLane(needsBytes: _queue.Count <= MaxWaiting);
                 if (lane is null)
                 {
-                    // The rest of a response that has begun cannot be rejected. The limits on streams and connections bound such requests.
+                    // These requests continue partly sent responses, so they cannot be rejected. The stream and connection limits bound their number.
                     break;
                 }
 
@@ -158,7 +158,7 @@ public sealed class PriorityLevel : IDisposable
         }
     }
 
-    /// <summary>Releases the seats of a turn, after a pause if the level is paced.</summary>
+    /// <summary>Releases the seats at the end of a turn. If the level is throttled, the release is delayed.</summary>
     internal void EndTurn(Seats seats, long ranUs, long extraCost)
     {
         TimeSpan pause;
@@ -243,7 +243,7 @@ public sealed class PriorityLevel : IDisposable
             Volatile.Write(ref _waiting, _queue.Count);
             if (_queue.Count == 0)
             {
-                // The overload is over, so old charges no longer matter.
+                // The overload is over, so the lanes' accumulated costs no longer matter.
                 _queue.Reset();
                 _isSweeping = false;
                 _sweeper.Change(Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);

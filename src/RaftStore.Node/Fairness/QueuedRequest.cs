@@ -2,8 +2,8 @@ using System.Runtime.CompilerServices;
 
 namespace RaftStore.Node.Fairness;
 
-/// <summary>The sender of a request, as fair queuing sees it. Clients get equal shares, and the connections of one client divide its share.</summary>
-/// <param name="Client">The account or the address, as operators see it.</param>
+/// <summary>Identifies a request's sender for fair queuing. Each client gets an equal share, which is split among its connections.</summary>
+/// <param name="Client">The client's account or address, as shown to operators.</param>
 /// <param name="Connection">A hash of the connection's identity.</param>
 public readonly record struct Flow(string Client, int Connection);
 
@@ -13,15 +13,15 @@ public enum QueueRejection
     /// <summary>The request was not rejected.</summary>
     None,
 
-    /// <summary>The level was full, and the request was the last one in the most expensive queue.</summary>
+    /// <summary>Too many requests were waiting, so the newest request in the queue with the largest backlog was rejected.</summary>
     QueueFull,
 
-    /// <summary>The request's maximum wait passed.</summary>
+    /// <summary>The request exceeded its maximum wait time.</summary>
     TimedOut,
 }
 
-/// <summary>A request that must wait for seats. Await it once: the request joins a queue, and the caller continues on the thread pool. The result is true if
-/// the request has its <see cref="Seats"/>, and false if it was rejected.</summary>
+/// <summary>A request that must wait for seats. Await it only once, because awaiting queues the request. The caller resumes on the thread pool. The result is
+/// true if the request has its <see cref="Seats"/>, and false if it was rejected.</summary>
 /// <param name="level">The level whose seats the request needs.</param>
 /// <param name="flow">The sender.</param>
 /// <param name="cost">The number of seats; at least 1.</param>
@@ -44,7 +44,7 @@ public sealed class QueuedRequest(PriorityLevel level, Flow flow, long cost) : I
     /// <summary>How long the request may wait, in milliseconds. If null, the request is never rejected.</summary>
     public long? MaxWaitMs { get; init; }
 
-    /// <summary>If set, the seats are released as soon as the caller next awaits something, and each such period of its run time costs 1 more.</summary>
+    /// <summary>The run time that counts as one unit of extra cost. If set, the seats are held for one turn: until the caller's next await.</summary>
     public TimeSpan? TimePerCost { get; init; }
 
     /// <summary>The granted seats. The caller must release them, unless <see cref="TimePerCost"/> is set.</summary>
@@ -94,7 +94,7 @@ public sealed class QueuedRequest(PriorityLevel level, Flow flow, long cost) : I
     internal bool HasExpired(long nowUs) => (nowUs - ArrivedUs) / 1000 >= MaxWaitMs;
 }
 
-/// <summary>The seats of one running request. The default value holds none.</summary>
+/// <summary>The seats of one running request. A default instance holds no seats.</summary>
 public readonly struct Seats
 {
     private readonly PriorityLevel? _level;
@@ -111,7 +111,7 @@ public readonly struct Seats
     internal bool IsReserve { get; init; }
 
     /// <summary>Gives the seats back. Call this exactly once.</summary>
-    /// <param name="isSample">True if the request went through the cluster, so that its latency says how loaded the cluster is.</param>
-    /// <param name="extraCost">The cost that was not known beforehand. It delays the later requests of the same queue.</param>
+    /// <param name="isSample">True if the request's latency reflects the cluster's load, and should be used to adapt the limit.</param>
+    /// <param name="extraCost">Additional cost found while the request ran. Later requests in the same queue are delayed accordingly.</param>
     public void Release(bool isSample, long extraCost = 0) => _level?.Release(this, isSample, extraCost);
 }

@@ -1,30 +1,30 @@
 namespace RaftStore.Node.Fairness;
 
-/// <summary>Inserts pauses between turns while they slow down more urgent work. Not thread-safe.</summary>
-/// <remarks>A put passes through about ten threads on three nodes. If scans keep all processors busy, each of those threads waits for a time slice, however
-/// short the queues are. Only idle time cures that. CockroachDB's elastic CPU limiter does the same for backups.</remarks>
+/// <summary>Throttles long reads while they slow down urgent work, by pausing after each turn (a read's run until its next await). Not thread-safe.</summary>
+/// <remarks>A put passes through about ten threads on three nodes. If scans keep all processors busy, each of those threads must wait for a time slice, even if
+/// the queues are short. The only remedy is to leave processors idle, as CockroachDB's elastic CPU limiter does for backups.</remarks>
 internal sealed class TurnPacer
 {
-    /// <summary>The longest pause, as a multiple of the run time. So a seat is in use for at least a fifth of the time.</summary>
+    /// <summary>The maximum ratio of pause to run time. With this value, a throttled seat still works at least a fifth of the time.</summary>
     private const double MaxFactor = 4;
 
-    /// <summary>Without further slow requests, the pauses halve in this time.</summary>
+    /// <summary>The half-life of the pause length, while no further slow request is reported.</summary>
     private const double HalfLifeUs = 1_000_000;
 
-    /// <summary>Pacing ends below this factor, two to four seconds after the last slow request.</summary>
+    /// <summary>Throttling ends when the ratio of pause to run time falls below this value, two to four seconds after the last slow request.</summary>
     private const double MinFactor = 0.25;
 
-    /// <summary>Shorter pauses are added up, because timers are not more precise.</summary>
+    /// <summary>The shortest pause. Timers are too coarse for shorter pauses, so those accumulate until they reach this length.</summary>
     private const long MinPauseUs = 2000;
 
-    /// <summary>A modest client's turn may have to wait this long.</summary>
+    /// <summary>The longest pause. It is capped because a pause also delays clients that cause little load.</summary>
     private const long MaxPauseUs = 20_000;
 
     private double _factor;
     private long _raisedUs;
     private long _owedUs;
 
-    /// <summary>True from a slow request until the first turn after pacing has ended. Any thread may read this.</summary>
+    /// <summary>True while throttling. Set by a slow request, and cleared by the first turn after the pauses have decayed. Any thread may read this.</summary>
     public bool IsPacing => _factor > 0;
 
     /// <summary>Lengthens the pauses, because a request was slow.</summary>

@@ -11,7 +11,7 @@ namespace RaftStore.Node.Handshakes;
 /// <param name="IsReadReplica">True for a read replica.</param>
 public sealed record PeerIdentity(ClusterId Cluster, NodeId Id, string Name, string ClientAddress, string PeerAddress, bool IsReadReplica = false)
 {
-    /// <summary>True if this node keeps connections to the member. Read replicas have nothing to tell each other.</summary>
+    /// <summary>True if this node keeps connections to the member. Read replicas do not connect to each other.</summary>
     public bool ConnectsTo(Member member) => member.Id != Id && !(IsReadReplica && member.IsReadReplica);
 }
 
@@ -180,7 +180,7 @@ public static class HandshakeRules
             return Refuse(self, HandshakeRefusal.Sender, $"cluster {self.Cluster} has no other member {request.SenderName} with the id {request.SenderId}");
         }
 
-        // A node serves only a few unknown senders, and one of them may be the leader. A read replica can wait.
+        // A node accepts only a few unknown senders. Refuse an unknown read replica, to keep room for a sender that may be the leader.
         if (sender is null && request.IsReadReplica)
         {
             return Refuse(self, HandshakeRefusal.Forming, $"{self.Name} has not applied the entry that adds {request.SenderName} yet");
@@ -217,6 +217,6 @@ public static class HandshakeRules
 /// <param name="refusal">The reason, if the other side refused.</param>
 public sealed class HandshakeException(string message, HandshakeRefusal refusal = HandshakeRefusal.None) : Exception(message)
 {
-    /// <summary>Why the other side refused; none if this side ended the handshake.</summary>
+    /// <summary>The peer's reason for refusing the handshake; none if this node aborted the handshake itself.</summary>
     public HandshakeRefusal Refusal { get; } = refusal;
 }

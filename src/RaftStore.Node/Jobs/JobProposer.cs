@@ -10,12 +10,12 @@ internal sealed class JobProposer(LoopContext context, LogState log, Applier app
     private readonly ReadOnlyMemory<byte>[] _command = new ReadOnlyMemory<byte>[1];
     private EntryId _last;
 
-    /// <summary>True if this node is the leader and has applied both the entries of earlier terms and this job's last command. The job may then act on the
-    /// current state.</summary>
+    /// <summary>True if the job may act on the current state. This node must be the leader, and must have applied all entries of earlier terms and the job's
+    /// last command.</summary>
     public bool IsFree => context.IsLeader && applier.Store is not null && applier.Last.Term == context.Core.Term
         && (_last.Term != context.Core.Term || _last.Index <= applier.Last.Index);
 
-    /// <summary>Proposes a command if the job <see cref="IsFree"/> and disk and memory allow it. Otherwise the job must retry in a later iteration.</summary>
+    /// <summary>Proposes a command if <see cref="IsFree"/> is true and there is enough disk space and memory. Otherwise the job must retry later.</summary>
     /// <returns>True if the command was appended. A leader change may still lose the command; the new leader's job then proposes it again.</returns>
     public bool TryPropose<TCommand>(TCommand command)
         where TCommand : IKvCommand, allows ref struct

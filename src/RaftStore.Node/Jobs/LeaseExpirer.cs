@@ -11,11 +11,11 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
     /// TTL.</summary>
     private const int TimeIntervalMs = 1000;
 
-    /// <summary>The base limit on the number of leases and keys that one entry expires. A small limit keeps other writes from stalling when thousands of leases
+    /// <summary>How many leases and keys one entry may expire while expiry is on time. A small limit keeps other writes from stalling when thousands of leases
     /// expire at once.</summary>
     private const int MinWork = 16;
 
-    /// <summary>An entry may expire one extra lease or key for every this many milliseconds that expiry is overdue.</summary>
+    /// <summary>When expiry is overdue, each delay of this many milliseconds lets an entry expire one more lease or key.</summary>
     private const int OverdueMsPerWork = 8;
 
     private long _seenIndex = -1;

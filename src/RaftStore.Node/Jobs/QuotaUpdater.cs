@@ -5,7 +5,7 @@ using RaftStore.Node.StateMachine;
 namespace RaftStore.Node.Jobs;
 
 /// <summary>On the leader: sets <c>memoryQuotaBytes</c> to the largest quota that fits in every voter's memory. Event loop only.</summary>
-/// <remarks>The leader does not raise the quota until all voters have responded, because a voter that has not responded may have the least memory.</remarks>
+/// <remarks>The leader raises the quota only after all voters have responded, because a missing voter may have the least memory.</remarks>
 internal sealed class QuotaUpdater(LoopContext context, PeerRpc rpc, JobProposer proposer, Applier applier) : LoopComponent
 {
     private const int IntervalMs = 1000;

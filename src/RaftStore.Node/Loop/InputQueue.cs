@@ -14,7 +14,7 @@ internal sealed class InputQueue(NodeOptions options)
     /// <summary>The maximum number of queued status, admin and capture requests.</summary>
     public const int MaxControlRequests = 256;
 
-    // A plain object rather than a Lock: the event loop waits on it.
+    // Not a Lock, because the event loop calls Monitor.Wait on this object.
     private readonly object _gate = new();
     private object[] _filling = new object[256];
     private object[] _taken = new object[256];
@@ -167,7 +167,7 @@ internal sealed class InputQueue(NodeOptions options)
     }
 
     /// <summary>Waits until there is input, the queue is stopped, or the time is up. Event loop only.</summary>
-    /// <param name="forReads">False if new reads should not wake the loop, because they must wait for a pending ReadIndex anyway.</param>
+    /// <param name="forReads">True to wake up for new reads too. Pass false while a ReadIndex is pending, because new reads must wait for it anyway.</param>
     /// <returns>True if there is input.</returns>
     public bool Wait(int timeoutMs, bool forReads = true)
     {

@@ -3,7 +3,7 @@ namespace RaftStore.Node.Loop;
 /// <summary>The event loop's view of the log on disk: pending requests, free space, duration of syncs. Event loop only.</summary>
 internal sealed class LogState
 {
-    /// <summary>A record's header and padding, plus the batch's own header.</summary>
+    /// <summary>The overhead of one log record: the record header, the batch header and padding.</summary>
     private const int RecordOverheadBytes = 128;
 
     /// <summary>The maximum size that <see cref="RecordShortfall"/> records. Without this limit, one huge value that did not fit could block small writes for a
@@ -34,8 +34,8 @@ internal sealed class LogState
     /// <summary>The log's length since the last purge, in bytes.</summary>
     public long LengthBytes { get; private set; }
 
-    /// <summary>False while the disk is full. Either a snapshot would no longer fit, or the log has only its reserve left and no preallocation is
-    /// pending.</summary>
+    /// <summary>False while the disk is full. The disk counts as full if a snapshot would not fit. It also counts as full if only the log's reserve is left and
+    /// no preallocation is pending.</summary>
     public bool HasSpace => Shortage is null && (IsPreallocating || _reservedBytes >= _reserveBytes + _shortfallBytes);
 
     /// <summary>How much disk space is missing for a snapshot of the state; null if there is enough.</summary>
@@ -59,7 +59,7 @@ internal sealed class LogState
     /// <summary>True while the log's thread is preallocating space. Entries that do not fit yet can wait until it finishes.</summary>
     public bool IsPreallocating { get; private set; }
 
-    /// <summary>True if the log has space for the pending writes plus this many bytes, without using the reserve. If not, the bytes may fit once the pending
+    /// <summary>True if the log has space for the pending writes plus this many bytes, without using the reserve. A false result may change once the pending
     /// writes complete.</summary>
     /// <param name="bytes">An upper bound of the log space needed.</param>
     /// <param name="freesSpace">True for commands that shrink the store. Such commands may use half of the reserve.</param>
@@ -87,8 +87,8 @@ internal sealed class LogState
         return count;
     }
 
-    /// <summary>Records the size of a write that did not fit in the log, although no other writes were pending. The disk counts as full until the write would
-    /// fit.</summary>
+    /// <summary>Records the size of a write that was too large for the log's free space, even with no other writes pending. The disk then counts as full until
+    /// there is room for that write.</summary>
     public void RecordShortfall(long bytes) => _shortfallBytes = Math.Max(_shortfallBytes, Math.Min(bytes, MaxShortfallBytes));
 
     /// <summary>Maximum log space that a batch or command of the given length may take.</summary>
@@ -153,8 +153,8 @@ internal sealed class LogState
     /// <summary>Entries after this index can be read from disk.</summary>
     public long BaseIndex => _writer.Reader.Base.Index;
 
-    /// <summary>Deletes the retained log segments that the snapshot at <paramref name="index"/> covers. Entries after <paramref name="neededAfter"/> are
-    /// kept.</summary>
+    /// <summary>Deletes the retained log segments that the snapshot at <paramref name="index"/> covers. Keeps all entries after the index
+    /// <paramref name="neededAfter"/>.</summary>
     public void Release(long index, long neededAfter) => _writer.RequestPurge(index, neededAfter);
 
     /// <summary>Purges the log up to the durable snapshot at <paramref name="index"/>. Entries after <paramref name="neededAfter"/> are kept for lagging

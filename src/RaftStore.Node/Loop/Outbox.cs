@@ -32,6 +32,6 @@ internal sealed class Outbox(ClusterId cluster, IPeerTransport transport, Counte
     /// <summary>Tells the transport that the configuration has changed.</summary>
     public void Follow(Configuration configuration) => transport.Follow(configuration);
 
-    /// <summary>The envelope for a frame that does not come from the core.</summary>
+    /// <summary>Creates the envelope for a non-Raft message, using the current term.</summary>
     public Envelope EnvelopeFor(RaftNode core, NodeId to) => new(cluster, core.Id, to, core.Term);
 }

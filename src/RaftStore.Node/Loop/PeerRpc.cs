@@ -46,8 +46,8 @@ internal sealed class PeerRpc(LoopContext context, Func<long> microseconds) : Lo
         }
     }
 
-    /// <summary>Deduplicates a request that must not be executed twice. A frame may arrive twice, and the duplicate would fail because the original has taken
-    /// effect.</summary>
+    /// <summary>Deduplicates a request that must not be executed twice. A frame may arrive twice, and executing it again would report a failure for a request
+    /// that succeeded.</summary>
     /// <returns>False for a duplicate. The original response is then resent, or sent once it is ready.</returns>
     public bool TryAccept(PeerRpcRequest request)
     {
@@ -70,7 +70,7 @@ internal sealed class PeerRpc(LoopContext context, Func<long> microseconds) : Lo
     }
 
     /// <summary>Sends the response to an accepted request.</summary>
-    /// <param name="remember">False if the request had no effect. A duplicate is then handled as a new request.</param>
+    /// <param name="remember">True to cache the response for duplicates. Pass false if the request had no effect; a duplicate is then executed again.</param>
     public void Respond(PeerRpcResponse response, bool remember)
     {
         if (remember)

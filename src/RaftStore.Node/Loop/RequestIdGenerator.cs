@@ -8,7 +8,7 @@ internal sealed class RequestIdGenerator
     private ulong _run;
     private uint _next;
 
-    /// <summary>Seeds the upper half of the ids from the values that differ between runs of the node.</summary>
+    /// <summary>Seeds the upper half of the ids from the random seed, the start time, the term and the node id.</summary>
     public RequestIdGenerator(RaftOptions options, RaftInitialState initial)
     {
         _random = Mix(options.Seed);

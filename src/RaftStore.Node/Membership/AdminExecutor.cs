@@ -122,7 +122,7 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
                 End(task, outcome: null);
                 break;
             case MembershipAction { Change.HasPlacement: true } when context.Rules < RulesVersion.V5:
-                // Older builds cannot decode a placement. The sender has applied version 5, so a new leader applies it soon.
+                // Older builds cannot decode a placement, so wait for rules version 5. The sender has already applied that upgrade, so this leader soon will.
                 RetryLater(task);
                 break;
             case MembershipAction change:

@@ -6,8 +6,8 @@ namespace RaftStore.Node.Membership;
 /// <summary>Routes local admin requests: to <see cref="AdminExecutor"/> if this node is responsible, otherwise to the leader or to the member under repair. A
 /// request that has to wait for a leader is retried until its deadline. Event loop only.</summary>
 /// <remarks> If the leader is lost, the change is retried with the next leader. This is safe because a request is valid for only one term. Once the new leader
-/// commits its first entry, no further entry of an earlier term can commit. At that point the earlier attempt has either committed or never will, so the change
-/// cannot take effect twice. </remarks>
+/// commits its first entry, no further entry of an earlier term can commit. The outcome of the earlier attempt is then final, so the change cannot take effect
+/// twice. </remarks>
 internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderless, PeerRpc rpc, AdminExecutor executor) : LoopComponent
 {
     /// <summary>The maximum number of pending requests. Admin requests are rare, so a low limit is enough.</summary>
@@ -135,7 +135,7 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
             return;
         }
 
-        // Only membership changes are retried. A leadership transfer ends with the old leader's term, whether or not it succeeded.
+        // Only membership changes are retried. A leadership transfer is over once the old leader's term ends, whether or not it succeeded.
         pending.Member = known.Member;
         if (known.Result == AdminResult.Unknown && pending.Action is MembershipAction && pending.DeadlineMs > context.NowMs)
         {
@@ -186,7 +186,7 @@ internal sealed class PendingAdminRequest(AdminInput input)
 
     public long NotBeforeMs { get; set; }
 
-    /// <summary>The last term in which the leader was lost before responding; 0 for none. The request is not resent in that term.</summary>
+    /// <summary>The term of the last attempt whose leader was lost before responding; 0 for none. The request is resent only in a later term.</summary>
     public long LostTerm { get; set; }
 
     /// <summary>True if a former leader may have executed the request.</summary>

@@ -3,9 +3,9 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Membership;
 
-/// <summary>Keeps this node's zone and leader priority in the configuration equal to its options. Sends nothing while they are equal, or before rules version
-/// 5. Event loop only.</summary>
-/// <remarks>The comparison never ends. A restarted node may first see an old configuration, and a request from before its restart may still commit.</remarks>
+/// <summary>Publishes this node's zone and leader priority if the cluster configuration has other values. Needs rules version 5. Event loop only.</summary>
+/// <remarks>The check runs on every tick, because a match may be temporary. A restarted node may first see an old configuration, and a request from before its
+/// restart may still commit.</remarks>
 internal sealed class PlacementPublisher(LoopContext context, AdminRouter router) : LoopComponent
 {
     private Task? _attempt;

@@ -1,9 +1,9 @@
 namespace RaftStore.Node.Membership;
 
-/// <summary>Says which zone's loss a set of voters survives. Learners and read replicas do not count. A voter without a zone may be anywhere, so it counts as
-/// lost with every zone. Immutable.</summary>
-/// <param name="voters">The voters; during a change, the new ones.</param>
-/// <param name="outgoing">During a change: the old voters, which also need a majority. Otherwise empty.</param>
+/// <summary>Determines whether the cluster keeps a quorum if a zone fails. Only voters count. A voter without a zone could be anywhere, so it is assumed to
+/// fail whenever any zone fails. Immutable.</summary>
+/// <param name="voters">The voters; in a joint configuration, the incoming voters.</param>
+/// <param name="outgoing">The outgoing voters of a joint configuration, which need their own majority; otherwise empty.</param>
 public sealed class ZoneTolerance(IReadOnlyCollection<Member> voters, IReadOnlyCollection<Member> outgoing)
 {
     /// <summary>What an operator can do if the cluster does not survive the loss of a zone.</summary>
@@ -14,12 +14,12 @@ public sealed class ZoneTolerance(IReadOnlyCollection<Member> voters, IReadOnlyC
     /// <summary>The zones that have a voter, in ordinal order.</summary>
     public IReadOnlyList<string> Zones => [.. _all.Select(member => member.Zone).Where(zone => zone.Length > 0).Distinct().Order(StringComparer.Ordinal)];
 
-    /// <summary>The tolerance of a configuration, which may be joint.</summary>
+    /// <summary>Creates an instance for the voters of a configuration, which may be joint.</summary>
     public static ZoneTolerance Of(Configuration configuration) =>
         new(configuration.Voters, [.. configuration.OutgoingIds.Select(id => configuration.Find(id)!)]);
 
-    /// <summary>A warning if the cluster survived the loss of some zone before a change, but does not afterwards; otherwise null. The voters are compared as
-    /// they are, and also as they will be once the leader has promoted the waiting learners.</summary>
+    /// <summary>Returns a warning if a membership change makes the cluster unable to survive the loss of some zone; otherwise null. Checks both the current
+    /// voters and the voters after all pending learner promotions.</summary>
     public static string? WarningFor(Configuration before, Configuration after) =>
         Compare(new(before.Voters, []), new(after.Voters, []), "After this change")
         ?? Compare(AfterPromotions(before), AfterPromotions(after), "Once every new member votes");
@@ -28,7 +28,7 @@ public sealed class ZoneTolerance(IReadOnlyCollection<Member> voters, IReadOnlyC
     public int VotersIn(string zone) => _all.Count(member => member.Zone == zone);
 
     /// <summary>True if a quorum remains without the zone.</summary>
-    /// <param name="isUp">Whether a voter works now; null to assume that all do.</param>
+    /// <param name="isUp">Returns whether a voter is up; null to assume that all voters are up.</param>
     public bool Survives(string zone, Func<NodeId, bool>? isUp = null)
     {
         return HasMajority(voters) && (outgoing.Count == 0 || HasMajority(outgoing));
@@ -37,8 +37,8 @@ public sealed class ZoneTolerance(IReadOnlyCollection<Member> voters, IReadOnlyC
             2 * members.Count(member => member.Zone != zone && member.Zone.Length > 0 && (isUp is null || isUp(member.Id))) > members.Count;
     }
 
-    /// <summary>One to three sentences for an operator; null if no voter has a zone.</summary>
-    /// <param name="isUp">Whether a voter works now; null if that is unknown.</param>
+    /// <summary>Describes for an operator which zone failures the cluster survives; null if no voter has a zone.</summary>
+    /// <param name="isUp">Returns whether a voter is up; null if the voters' health is unknown.</param>
     public string? Describe(Func<NodeId, bool>? isUp)
     {
         string[] survived = [.. Zones.Where(zone => Survives(zone))];

@@ -16,5 +16,5 @@ internal sealed record RepairAction(NodeId Member, bool Trusts) : AdminAction;
 internal sealed record AdminRequest(NodeId From, NodeId To, long Term, ulong Id, long TimeoutMs, bool IsRepeated, AdminAction Action)
     : PeerRpcRequest(From, To, Term, Id);
 
-/// <summary>The response to an <see cref="AdminRequest"/>. The outcome is null if the receiver is not responsible and did nothing.</summary>
+/// <summary>The response to an <see cref="AdminRequest"/>. The outcome is null if the request went to the wrong node, which did nothing.</summary>
 internal sealed record AdminResponse(NodeId From, NodeId To, long Term, ulong Id, AdminOutcome? Outcome) : PeerRpcResponse(From, To, Term, Id);

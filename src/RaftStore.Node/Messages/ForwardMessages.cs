@@ -30,16 +30,16 @@ internal enum ForwardOutcome : byte
 /// <summary>One command that a follower forwards.</summary>
 /// <param name="Id">The sender's id for the command. Ids are never reused.</param>
 /// <param name="TimeoutMs">How much longer the caller waits, in milliseconds.</param>
-/// <param name="RecordsOrigin">True if the command's entry must record the sender and the id. Needs rules version 5.</param>
+/// <param name="RecordsOrigin">True if the leader must record the sender and the command's id in the log entry. Needs rules version 5.</param>
 internal readonly record struct ForwardedCommand(ulong Id, uint TimeoutMs, ReadOnlyMemory<byte> Command, bool RecordsOrigin = false);
 
-/// <summary>Commands for the leader of exactly <paramref name="Term"/>. A leader of any other term refuses the commands, so a late or repeated frame is
+/// <summary>Commands forwarded to the leader of <paramref name="Term"/>. A leader of any other term refuses the commands, so a late or repeated frame is
 /// harmless.</summary>
 /// <param name="CommandBytes">The total length of the commands.</param>
 internal sealed record ForwardRequest(NodeId From, NodeId To, long Term, IReadOnlyList<ForwardedCommand> Commands, long CommandBytes)
     : Message(From, To, Term)
 {
-    /// <summary>The sender's spans of the sampled commands, by command id; null if there are none.</summary>
+    /// <summary>The trace contexts of the sampled commands, by command id; null if no command is sampled.</summary>
     public IReadOnlyDictionary<ulong, ActivityContext>? Traces { get; init; }
 }
 
@@ -57,7 +57,7 @@ internal sealed record ForwardQuery(NodeId From, NodeId To, long Term, IReadOnly
 /// <summary>The outcomes of forwarded commands.</summary>
 internal sealed record ForwardResponse(NodeId From, NodeId To, long Term, IReadOnlyList<ForwardedResult> Results) : Message(From, To, Term)
 {
-    /// <summary>The sender's applied index, which is at least the index of every applied command in this response. The value is 0 (omitted) if some member may
-    /// be too old to decode this field.</summary>
+    /// <summary>The sender's applied index. It covers every command that this response reports as applied. The value is 0 (omitted) before rules version 2,
+    /// because older builds cannot decode this field.</summary>
     public long AppliedIndex { get; init; }
 }

@@ -39,8 +39,7 @@ public sealed record HandshakeResponse
     [ProtoMember(8)]
     public NodeStage Stage { get; init; }
 
-    /// <summary>A random number that changes each time the acceptor starts. The number shows whether two responses with the same name come from the same
-    /// process.</summary>
+    /// <summary>A random number that changes each time the acceptor starts. It distinguishes different processes that use the same node name.</summary>
     [ProtoMember(9, DataFormat = DataFormat.FixedSize)]
     public ulong Incarnation { get; init; }
 

@@ -82,7 +82,7 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
             Finish(read, RefusalReason.NoLeader);
         }
 
-        // Shutdown waits for pending requests, and these reads might wait forever for their revision.
+        // Refuse reads that wait for a revision: the revision may never arrive, and they would block the shutdown.
         if (context.Inputs.IsClosed)
         {
             _revisions.Refuse(RefusalReason.ShuttingDown);

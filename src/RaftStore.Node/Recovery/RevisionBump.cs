@@ -3,8 +3,8 @@ namespace RaftStore.Node.Recovery;
 /// <summary>Chooses the revision at which a store continues after a restore, a recovery or an import. Clients may still hold revisions, fencing tokens and
 /// lease ids from the abandoned history, so these numbers must never be reused.</summary>
 /// <remarks>The old history may have continued after the backup, and the same backup may have been restored before. This node cannot know which revisions were
-/// used, so it derives the new revision from the wall clock. The result exceeds all revisions of an earlier restore, unless that cluster averaged
-/// <see cref="RevisionsPerMs"/> revisions per millisecond or more.</remarks>
+/// used, so it derives the new revision from the wall clock. The result exceeds all revisions of a previously restored cluster, provided that cluster averaged
+/// fewer than <see cref="RevisionsPerMs"/> revisions per millisecond.</remarks>
 public static class RevisionBump
 {
     /// <summary>The error message for a revision that is too high.</summary>
@@ -17,14 +17,14 @@ public static class RevisionBump
     /// <summary>The minimum clock-based revision, in case the clock was never set. The value equals one week of revisions at 1,600 writes per second.</summary>
     private const long MinClock = 1_000_000_000;
 
-    /// <summary>The revisions per millisecond of wall-clock time. At this rate, revisions stay below 10^14 until 2040. Some etcd clients use Lua 5.1, which
-    /// prints larger numbers with an exponent.</summary>
+    /// <summary>Converts wall-clock milliseconds to revisions. This rate keeps revisions below 10^14 until 2040. The bound matters for etcd clients on Lua 5.1,
+    /// which prints larger numbers with an exponent.</summary>
     private const long RevisionsPerMs = 200;
 
     /// <summary>The start of 2025, in Unix milliseconds.</summary>
     private const long EpochMs = 1_735_689_600_000;
 
-    /// <summary>Returns a revision or log index that the old history cannot have reached.</summary>
+    /// <summary>Returns a revision or log index above any that the old history may have used.</summary>
     /// <param name="last">The old history's last known revision or log index; at least 0.</param>
     /// <param name="unixTimeMs">The wall clock.</param>
     /// <param name="bump">How far to advance, at least 0; null to derive the amount from the clock.</param>

@@ -8,8 +8,8 @@ internal sealed class CoreInputHandler(LoopContext context, LogState log, HeldMe
 {
     private readonly RaftNode _core = context.Core;
 
-    /// <summary>True if this follower's backlog of unapplied entries is over the limit and includes committed entries. A backlog of only uncommitted entries
-    /// does not count: it cannot be applied yet, so refusing further entries could stall the follower forever.</summary>
+    /// <summary>True if this follower has too many unapplied entries, and some of them are committed. If none are committed, the follower must keep accepting
+    /// entries, or it could stall forever.</summary>
     private bool HasTooMuchToApply => _core.UnappliedBytes > context.Options.Raft.MaxUnappliedBytes && _core.CommitIndex > _core.AppliedIndex;
 
     public override void Register(InputRouter inputs)

@@ -97,8 +97,8 @@ public sealed class NodeRuntime : IDisposable
         _logFetchThread.Start();
     }
 
-    /// <summary>Estimates the number of pending requests. Stale reads add load but are never queued, so a quarter of the number of active clients serves as a
-    /// lower bound.</summary>
+    /// <summary>Estimates the number of pending requests. Stale reads are never queued, so they cannot be counted directly. To include their load, the estimate
+    /// is at least a quarter of the number of active clients.</summary>
     private int CountRequests() => Math.Max(_replica.Waiters, _clients.Take() / 4);
 
     /// <summary>Waits for pending work for at most <paramref name="timeoutMs"/>, syncs, and stops the threads.</summary>

@@ -177,7 +177,7 @@ public sealed class Replica
     /// <summary>Repairs the state of a quarantined member. Completes when the member serves requests again. If <paramref name="deadlineMs"/> passes first,
     /// returns the current progress. The repair then continues in the background; call this method again for an update.</summary>
     /// <param name="member">The member to repair.</param>
-    /// <param name="trusts">True to keep the member's state instead of copying the leader's. The request is refused if a majority has a different
+    /// <param name="trusts">True to keep the member's state instead of copying the leader's. Refused if a majority of the members agree on a different
     /// state.</param>
     /// <param name="deadlineMs">The deadline in milliseconds, on the same clock as <see cref="RunOnce"/>.</param>
     public ValueTask<AdminOutcome> RepairAsync(NodeId member, bool trusts, long deadlineMs) => SubmitAdminAction(new RepairAction(member, trusts), deadlineMs);
@@ -237,8 +237,8 @@ public sealed class Replica
     /// <summary>Runs one iteration of the event loop: handles every queued input, and applies committed entries for a few milliseconds. Event loop
     /// only.</summary>
     /// <param name="nowMs">Monotonic milliseconds.</param>
-    /// <param name="clock">Used to refresh the time after the inputs are dequeued. If the thread was paused, <paramref name="nowMs"/> is stale, and a lease
-    /// renewal could get a timestamp from before it was sent. Null if no time passes during an iteration.</param>
+    /// <param name="clock">Read again after the inputs are dequeued, in case the thread was paused and <paramref name="nowMs"/> is stale. Otherwise a lease
+    /// renewal could be timestamped before it was sent. Null if no time passes during an iteration.</param>
     /// <returns>True if there was anything to do.</returns>
     /// <exception cref="RaftInvariantException">A safety rule is broken: the node must stop (exit code 5).</exception>
     /// <exception cref="LostEntriesException">The disk has lost synced data: the node must stop (exit code 3).</exception>
@@ -293,7 +293,7 @@ public sealed class Replica
         return new ValueTask<RefusalReason>(refusal);
     }
 
-    // Ignore a span that has ended, because background work inherits the span of the request that started it.
+    // Background work inherits the span of the request that started it, and may outlive that span. So ignore spans that have ended.
     private RequestTrace? TraceOfCaller() => _tracing?.HasListeners() == true && Activity.Current is { Recorded: true, IsStopped: false } caller
         ? new RequestTrace(_tracing, caller.Context, Status.Configuration.Find(_options.Raft.Id)?.Name) : null;
 

@@ -8,8 +8,8 @@ internal sealed class LogRetention(LoopContext context, LogState log)
     /// <summary>How often to release the log entries that followers no longer need.</summary>
     public const long ReleaseMs = 1_000;
 
-    // The last entry of each follower's installed snapshot. The follower continues from that entry, even if its match index is lower. NeededAfter drops removed
-    // members, so the dictionary stays small.
+    // The last entry of each follower's installed snapshot. Replication resumes after that entry, even if the follower's match index is lower. NeededAfter
+    // drops removed members, so the dictionary stays small.
     private readonly Dictionary<NodeId, long> _installed = [];
     private (long Previous, long Newest) _snapshots;
     private long _releasedAfter;
@@ -70,7 +70,7 @@ internal sealed class LogRetention(LoopContext context, LogState log)
         {
             long has = InTransfer.TryGetValue(member.Id, out long coming) ? coming : Math.Max(member.MatchIndex, _installed.GetValueOrDefault(member.Id));
 
-            // A read replica holds back only the log since the previous snapshot, and only while it receives entries.
+            // Do not retain entries for a read replica if replication to it is suspended, or if it is behind the previous snapshot.
             bool isGivenUp = context.Core.Configuration.IsReadReplica(member.Id) && (member.IsSuspended || has < _snapshots.Previous);
             if (has >= log.BaseIndex && !isGivenUp)
             {

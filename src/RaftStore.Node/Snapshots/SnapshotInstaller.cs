@@ -11,7 +11,7 @@ internal sealed class SnapshotInstaller(
     SnapshotScheduler scheduler,
     SnapshotWorker worker) : LoopComponent
 {
-    /// <summary>The lowest index at which a received snapshot is useful. A snapshot below this index is older than the applied state or this node's newest
+    /// <summary>The lowest index at which a received snapshot is useful. The snapshot must not be older than this node's applied state or newest
     /// snapshot.</summary>
     public long MinIndex => Math.Max(applier.StartedIndex, scheduler.LatestIndex);
 
@@ -31,7 +31,7 @@ internal sealed class SnapshotInstaller(
     {
         scheduler.RecordLatest(received.Metadata);
 
-        // A node that has become leader has all of the snapshot's entries in its log, and must keep its state.
+        // If this node has become leader meanwhile, skip the snapshot: a leader's log already has all committed entries.
         if (!context.IsLeader && context.Core.InstallSnapshot(received.Metadata))
         {
             Load(received.Metadata);

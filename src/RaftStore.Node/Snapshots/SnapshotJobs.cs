@@ -3,13 +3,13 @@ namespace RaftStore.Node.Snapshots;
 /// <summary>Write this state to a snapshot file.</summary>
 /// <param name="Reader">The state, captured in constant time. The saver disposes of the reader.</param>
 /// <param name="Metadata">Describes the state; the length is not known yet.</param>
-/// <param name="Space">The disk space that the snapshot takes and frees.</param>
+/// <param name="Space">Estimates the disk space that the snapshot needs, and the space that it will free.</param>
 internal sealed record SaveSnapshotJob(KvReader Reader, SnapshotMetadata Metadata, SnapshotSpaceEstimator Space);
 
 /// <summary>Send the newest snapshot to a follower.</summary>
 /// <param name="Term">The term in which this node leads.</param>
 /// <param name="MinIndex">The lowest index at which a snapshot is useful to the follower.</param>
-/// <param name="IsForReadReplica">True if the transfer must yield to the transfers to other members.</param>
+/// <param name="IsForReadReplica">True if the peer is a read replica. Transfers to other members take priority.</param>
 internal sealed record SendSnapshotJob(NodeId Peer, long Term, long MinIndex, bool IsForReadReplica = false);
 
 /// <summary>A follower has acknowledged an offset in the snapshot file.</summary>

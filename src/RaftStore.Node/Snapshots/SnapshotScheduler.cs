@@ -20,8 +20,8 @@ internal sealed class SnapshotScheduler : LoopComponent
     /// <summary>How often the event loop checks whether the next snapshot would still fit on the disk.</summary>
     private const long CheckIntervalMs = 50;
 
-    /// <summary>Multiplies the replay cost threshold during a burst of writes, such as an import. A snapshot taken during a burst would slow down the writes
-    /// and soon be out of date.</summary>
+    /// <summary>During a burst of writes, such as an import, the replay cost that triggers a snapshot is multiplied by this factor. A snapshot taken during a
+    /// burst would slow down the writes and soon be out of date.</summary>
     private const int BurstFactor = 4;
 
     /// <summary>Writes count as a burst if, at their current rate, a snapshot would be due within this many milliseconds.</summary>
@@ -78,7 +78,7 @@ internal sealed class SnapshotScheduler : LoopComponent
     public bool IsDue => (IsUrgent || IsLogLong(1) || IsSlowToReplay)
         && _saving is null && _applier.Last.Index > LatestIndex && (_context.NowMs >= _notBeforeMs || HasShrunk);
 
-    /// <summary>True if a snapshot that is due must not wait for the other members' snapshots.</summary>
+    /// <summary>True if a due snapshot must start at once, instead of being staggered with the other members' snapshots.</summary>
     private bool IsUrgent => _isLatestDamaged || _retention.DamagedBeforeIndex > LatestIndex || !_log.HasSpace || _log.IsDueForTightDisk || IsLogLong(2);
 
     /// <summary>The delay before a routine snapshot. All members have the same log, so their snapshots become due at the same moment. The voters take turns in
@@ -167,7 +167,7 @@ internal sealed class SnapshotScheduler : LoopComponent
     }
 
     /// <summary>Records a snapshot that is durable under its final name.</summary>
-    /// <param name="replaces">True to record the snapshot as the newest even if its index is not higher than the previous snapshot's.</param>
+    /// <param name="replaces">True to record the snapshot as the newest, regardless of its index.</param>
     public void RecordLatest(SnapshotMetadata metadata, bool replaces = false)
     {
         if (replaces || metadata.LastIncluded.Index > LatestIndex)

@@ -16,7 +16,7 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
     /// <summary>The sender probes a follower that has not responded for this long. A probe costs a few hundred bytes.</summary>
     private const long ProbeMs = 200;
 
-    /// <summary>The maximum delay between probes; the delay doubles with each probe. The sender therefore learns within this time that the follower has
+    /// <summary>The maximum delay between probes; the delay doubles with each probe. The cap limits how long the sender takes to notice that the follower has
     /// installed the snapshot.</summary>
     private const long MaxProbeMs = 1_000;
 
@@ -119,7 +119,7 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
             return;
         }
 
-        // A response without progress does not always mean loss. The response may be for an older probe, or for a chunk sent before a resend.
+        // A repeated offset does not always mean a lost chunk. The response may be for an older probe, or for a chunk sent before a resend.
         bool isExplained = _probes.TryDequeue(out long sentBefore) && _ackedOffset >= Math.Max(sentBefore, _heldOffset);
         _isLost |= !isExplained && !_isResent && !isChecking;
     }

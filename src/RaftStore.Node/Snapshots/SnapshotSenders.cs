@@ -4,8 +4,8 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>All snapshots that this leader is sending. The followers take turns, one chunk each. Read replicas get a chunk only while no
-/// other member can take one. Snapshot thread only.</summary>
+/// <summary>All snapshots that this leader is sending. The followers take turns, one chunk each. Read replicas have the lowest priority: they get a chunk only
+/// if no other member is ready for one. Snapshot thread only.</summary>
 internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, SnapshotRateLimiter rate, InputQueue inputs)
 {
     private readonly List<SnapshotSender> _sends = [];

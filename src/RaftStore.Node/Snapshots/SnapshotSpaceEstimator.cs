@@ -1,6 +1,6 @@
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>Computes how much disk space must stay free for the next snapshot. Without that space, the log could never be purged again. A snapshot takes space
+/// <summary>Computes how much disk space must stay free for the next snapshot. If no snapshot fits, the log can never be purged again. A snapshot takes space
 /// while it is written. Once the snapshot is durable, the previous snapshot and the covered log segments are deleted.</summary>
 /// <param name="stateBytes">The length of the snapshot.</param>
 /// <param name="givenBackBytes">The total length of the previous snapshot and of the log segments that the new snapshot replaces.</param>

@@ -25,7 +25,7 @@ public sealed class SnapshotWorker
     private bool _isWoken;
     private bool _isStopped;
 
-    // Whether a job can continue without new input, as of the last run. Other threads read this field under the lock.
+    // True if the last run left work that can continue without new input. Other threads read this field under the lock.
     private bool _hasJob;
 
     internal SnapshotWorker(NodeOptions options, SnapshotStore store, QuarantineMarker quarantine, InputQueue inputs)

@@ -5,8 +5,8 @@ namespace RaftStore.Node.StateMachine;
 
 /// <summary>Applies committed entries to the state machine, in order, and passes the results to the waiting writes. Applying pauses after a few milliseconds,
 /// even in the middle of a batch or an entry, and continues in the next iteration. Event loop only, except for <see cref="Store"/>.</summary>
-/// <remarks>Readers see the state only between two batches, because a snapshot can only end at a batch boundary. The core counts entries as applied once
-/// readers see them.</remarks>
+/// <remarks>Readers see the state only between two batches, because a snapshot can only end at a batch boundary. Entries are reported to the Raft core as
+/// applied only once they are visible to readers.</remarks>
 #pragma warning disable CA1001 // The source of the token has no timer, and nobody waits on its handle: there is nothing to dispose of.
 internal sealed class Applier
 #pragma warning restore CA1001
@@ -30,7 +30,7 @@ internal sealed class Applier
     private CancellationTokenSource _dropped = new();
     private volatile KvStore? _store;
 
-    // The partly applied batch, the position in it, and whether the current entry is partly applied.
+    // Where applying resumes: the current batch, the current entry, and whether that entry has been started.
     private EntryBatch? _batch;
     private EntryBatch.Enumerator _entries;
     private bool _isInEntry;
@@ -143,7 +143,7 @@ internal sealed class Applier
         _isInEntry = false;
         _store = null;
 
-        // If the dropped state was just installed from a snapshot, Apply must no longer report it as newly visible.
+        // The dropped state may come from a snapshot that Apply has not reported yet. Cancel that report.
         _isReplaced = false;
 
         // Cancel all reads that still use the dropped state. They run on their own threads.

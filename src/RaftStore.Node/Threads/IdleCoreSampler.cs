@@ -49,7 +49,7 @@ internal sealed class IdleCoreSampler : IDisposable
             : throw new FormatException($"The first line of /proc/stat is not about all cores: {line}");
     }
 
-    /// <summary>Reads <c>/proc/stat</c>, or another file like it.</summary>
+    /// <summary>Reads the total idle time from <c>/proc/stat</c>, or from a file in the same format.</summary>
     /// <returns>0 if the file cannot be read: it is missing or inaccessible, or too many files are open. No core then counts as idle, so high load never
     /// triggers offloading.</returns>
     internal static double IdleSeconds(string path = "/proc/stat")

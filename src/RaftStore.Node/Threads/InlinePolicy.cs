@@ -43,7 +43,7 @@ internal sealed class InlinePolicy
 
     /// <summary>Updates the decision from the load since the last call. Not thread-safe.</summary>
     /// <param name="microseconds">The time since the last call.</param>
-    /// <param name="idleCores">How many cores were idle in that time.</param>
+    /// <param name="idleCores">The average number of idle cores since the last call.</param>
     public void Update(long microseconds, double idleCores)
     {
         long worked = Interlocked.Read(ref _workedMicroseconds);

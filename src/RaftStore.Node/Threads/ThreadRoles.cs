@@ -12,7 +12,7 @@ internal sealed class ThreadRoles(Func<long> nowMs)
 
     private const long NotWriting = -1;
 
-    // A plain object rather than a Lock: the idle thread waits on it.
+    // Not a Lock, because the idle thread calls Monitor.Wait on this object.
     private readonly object _gate = new();
     private bool _isLoopTaken;
     private bool _isLogTaken;
@@ -132,7 +132,7 @@ internal sealed class ThreadRoles(Func<long> nowMs)
 
         if (_loopWritesSinceMs != NotWriting && nowMs() - _loopWritesSinceMs >= TakeOverMs)
         {
-            // Take over the event loop. The thread that is blocked in the write keeps writing the log.
+            // Take over the event loop. The other thread, which is blocked in a write, becomes the log writer.
             _loopWritesSinceMs = NotWriting;
             return ThreadRole.EventLoop;
         }

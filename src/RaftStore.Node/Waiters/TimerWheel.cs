@@ -7,8 +7,7 @@ internal sealed class TimerWheel
     /// <summary>The base-2 logarithm of a slot's length in milliseconds.</summary>
     private const int SlotShift = 4;
 
-    /// <summary>With 512 slots, one turn of the wheel takes 8 s, which exceeds the usual request timeout. A more distant deadline is checked once per
-    /// turn.</summary>
+    /// <summary>One turn of 512 slots takes 8 s, longer than the usual request timeout. Later deadlines stay in their slot for extra turns.</summary>
     private const int SlotCount = 512;
 
     private readonly Waiter?[] _first = new Waiter?[SlotCount];
@@ -82,7 +81,7 @@ internal sealed class TimerWheel
             return;
         }
 
-        // Check the previous call's slot again, because some of its waiters may not have been due yet.
+        // Start at the slot where the previous call ended: it may still hold waiters that were not due then.
         long steps = Math.Min(slotNumber - _slotNumber, SlotCount - 1);
         for (long step = 0; step <= steps; step++)
         {

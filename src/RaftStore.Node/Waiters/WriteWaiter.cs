@@ -32,8 +32,8 @@ internal sealed class WriteWaiter(WaiterPool<WriteWaiter> pool) : PooledCompleti
     /// <summary>The id that <see cref="Origin"/> assigned to the write.</summary>
     public ulong OriginId { get; set; }
 
-    /// <summary>On the leader: true if the entry must record <see cref="Origin"/> and <see cref="OriginId"/>. On the node that forwarded the write: true
-    /// while the log will tell the outcome.</summary>
+    /// <summary>On the leader: true if the entry must record <see cref="Origin"/> and <see cref="OriginId"/>. On the node that forwarded the write: true if the
+    /// outcome can still be learned from the log.</summary>
     public bool RecordsOrigin { get; set; }
 
     public WriteStage Stage { get; set; }

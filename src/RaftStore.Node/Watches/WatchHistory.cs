@@ -12,10 +12,10 @@ public static class WatchHistory
     private const int PieceChanges = 100_000;
 
     /// <summary>Reads the messages after a revision.</summary>
-    /// <param name="after">The revision after which to start. The reader must have all changes after this revision.</param>
+    /// <param name="after">The revision after which to start. The store's history must contain all later changes.</param>
     /// <param name="into">An empty list that receives the messages.</param>
     /// <param name="maxBytes">The limit for the total <see cref="WatchMessage.MemoryBytes"/> of the messages.</param>
-    /// <returns>The last revision read. If the first message does not fit, also its size in bytes; otherwise the size is 0.</returns>
+    /// <returns>The last revision read, and the bytes needed for the first message if it did not fit (otherwise 0).</returns>
     /// <exception cref="RevisionCompactedException">The changes were compacted.</exception>
     public static (long Revision, long NeededBytes) Read(KvReader reader, WatchQuery query, long after, List<WatchMessage> into, long maxBytes = PieceBytes)
     {

@@ -6,19 +6,19 @@ internal enum DeduplicationResult
     /// <summary>The command has arrived for the first time.</summary>
     New,
 
-    /// <summary>The command may have arrived before, so this copy must get no response.</summary>
+    /// <summary>The command may be a duplicate, so the leader must not respond to it.</summary>
     MaybeDuplicate,
 }
 
 /// <summary>Accepts each forwarded command at most once, even if the transport delivers it twice. Each command names the term in which the receiver must be the
-/// leader. The node remembers the commands of its last few terms as leader, but not across restarts. Commands for other terms get no response. They may be
-/// duplicates of applied commands, so "not applied" could be wrong. Event loop only.</summary>
+/// leader. The node remembers the commands of its last few terms as leader, but not across restarts. Commands for other terms get no response. Such a command
+/// may already have been applied, so a refusal could be wrong. Event loop only.</summary>
 internal sealed class ForwardDeduplicator
 {
     /// <summary>How many recent ids to remember per sender. The window is far larger than any reordering in transit.</summary>
     private const int WindowIds = 1 << 16;
 
-    /// <summary>How many terms are remembered. A command for an older term gets no response and times out.</summary>
+    /// <summary>How many terms as leader to keep command ids for. A command for an older term gets no response and times out.</summary>
     private const int MaxTerms = 4;
 
     /// <summary>The maximum number of senders to remember across all terms. A restarted member counts as a new sender. Each sender takes 8 KiB.</summary>
@@ -84,7 +84,7 @@ internal sealed class ForwardDeduplicator
         return sender;
     }
 
-    /// <summary>The ids that a member has used since it started, with one bit for each recent id.</summary>
+    /// <summary>A bitmap of the recent request ids from one member. A restarted member gets a new bitmap.</summary>
     private sealed class SeenRequestIdWindow(long term, NodeId from, ulong run)
     {
         private readonly ulong[] _seen = new ulong[WindowIds / 64];

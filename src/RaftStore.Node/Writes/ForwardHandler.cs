@@ -47,7 +47,7 @@ internal sealed class ForwardHandler(LoopContext context, WaiterPool<WriteWaiter
             Release(command, isAdmitted);
             if (isNew)
             {
-                // The command will certainly not be applied: this is its first copy, and later copies are rejected.
+                // Refusing is safe: the command has not arrived before, and any later duplicate is dropped.
                 responder.Add(request.From, command.Id, leadsTerm ? OutcomeOf(input.Refusal) : ForwardOutcome.NotLeader);
             }
         }
@@ -65,7 +65,7 @@ internal sealed class ForwardHandler(LoopContext context, WaiterPool<WriteWaiter
         {
             if (responder.Find(query.From, id) is null && !_deduplicator.Remembers(query.Term))
             {
-                // This node was the leader of the query's term before restarting, so the outcome is lost.
+                // This node no longer remembers the query's term, as after a restart, so the outcome is unknown.
                 responder.Remember(query.From, new ForwardedResult(id, ForwardOutcome.Unknown, default));
             }
             else if (responder.Find(query.From, id) is null && _deduplicator.Check(query.Term, query.From, id) == DeduplicationResult.New)

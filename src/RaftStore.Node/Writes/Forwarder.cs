@@ -85,13 +85,13 @@ internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless,
         write.RecordsOrigin = false;
         if (context.Divergence is null)
         {
-            // A quarantined node may compute a wrong result, so it waits for the leader's.
+            // A quarantined node may compute a wrong result, so it waits for the leader's response instead.
             _pending.Remove(write);
             Commit(write, result.LimitTo(KvResult.MaxBytes), entry.Id.Index);
         }
     }
 
-    /// <summary>Retries the writes of earlier terms that the log does not contain, because the first entry of <paramref name="term"/> is applied.</summary>
+    /// <summary>Called when the first entry of <paramref name="term"/> is applied. Retries writes of earlier terms that did not commit.</summary>
     public void TermBegan(long term)
     {
         foreach (WriteWaiter write in Take(write => write.RecordsOrigin && write.Term < term))
@@ -101,7 +101,7 @@ internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless,
         }
     }
 
-    /// <summary>Stops relying on the log for the pending writes, because a snapshot may hide their entries.</summary>
+    /// <summary>Stops looking for the pending writes in the log, because the snapshot may have replaced their entries.</summary>
     public void SnapshotInstalled()
     {
         for (WriteWaiter? write = _pending.First; write is not null; write = WaiterList<WriteWaiter>.After(write))
@@ -190,8 +190,8 @@ internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless,
         }
     }
 
-    // A former leader that does not respond is hung or partitioned, so only the log can tell the outcome of its writes. If the log cannot, or if
-    // no new leader is in sight, fail the writes now instead of at their deadlines.
+    // A former leader that does not respond is hung or partitioned, so outcomes can only come from the log. Fail a write before its deadline if the log will
+    // not show its outcome, or if there has been no leader for too long.
     private void GiveUpFormerLeaders()
     {
         if (context.NowMs - _followedSinceMs < (long)LateHeartbeats * context.Options.Raft.HeartbeatIntervalMs)

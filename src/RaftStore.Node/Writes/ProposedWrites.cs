@@ -40,8 +40,8 @@ internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> re
         }
     }
 
-    /// <summary>Ends the writes of earlier terms, because the first entry of <paramref name="term"/> is applied. Their entries can no longer commit, even if
-    /// the log has not reached their indexes.</summary>
+    /// <summary>Called when the first entry of <paramref name="term"/> is applied. Ends the writes of earlier terms: their entries can no longer commit, even
+    /// those at higher indexes.</summary>
     public void TermBegan(long term)
     {
         while (_inLog.First is WriteWaiter write && write.Term < term)

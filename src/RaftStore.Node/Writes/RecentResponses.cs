@@ -27,7 +27,7 @@ internal sealed class RecentResponses
         }
     }
 
-    /// <summary>Finds the response to a write that has arrived.</summary>
+    /// <summary>Finds the cached response to a forwarded write. The leader must have received the write.</summary>
     /// <returns>Null while the write is pending.</returns>
     public ForwardedResult? Find(ulong id)
     {
@@ -37,7 +37,7 @@ internal sealed class RecentResponses
             return held;
         }
 
-        // If the slot holds a later write's response, the requested response may have been evicted, so report the outcome as unknown.
+        // A later write's response may have overwritten the requested one. In that case, report the outcome as unknown.
         return IsLater(held.Id, id) ? Unknown(id) : null;
     }
 

@@ -22,7 +22,7 @@ internal sealed class WriteAdmission(LoopContext context, LogState log)
     }
 
     /// <summary>Reserves capacity for one more write.</summary>
-    /// <returns><see cref="RefusalReason.None"/>, or why the write must be refused; null if the write must wait for the disk.</returns>
+    /// <returns><see cref="RefusalReason.None"/> if the write is admitted, null if it must wait for the disk, or else the reason for refusing it.</returns>
     public RefusalReason? TryAdmit(WriteWaiter write)
     {
         // Commands that free space are accepted even if memory or disk space is low: deletions, compactions, and settings that shorten the history.

@@ -236,7 +236,7 @@ internal sealed class WritePath : LoopComponent
         _candidates.Clear();
     }
 
-    // An expensive command ends its batch, because writes become visible and memory is reclaimed only between batches.
+    // End the batch after a command that is slow to apply. Writes become visible, and memory is reclaimed, only between batches.
     private int CountForOneProposal(int first)
     {
         int last = first;

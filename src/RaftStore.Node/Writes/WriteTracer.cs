@@ -77,7 +77,7 @@ internal sealed class WriteTracer(LoopContext context, PeerRpc rpc)
             response => _accepting = response is { AcceptsTraces: true } ? (leader, term) : null);
     }
 
-    /// <summary>Forgets the leader's response when the connection to the leader changes, because the leader may have restarted with an older build.</summary>
+    /// <summary>Forgets that the leader accepts trace contexts when its connection changes: it may have restarted with an older build.</summary>
     public void Handle(PeerConnectionChange change)
     {
         if (change.Channel == PeerChannel.Bulk && change.Peer == _accepting?.Leader)

@@ -183,11 +183,11 @@ public sealed partial class RaftNode
     /// capacity lets other nodes campaign first.</summary>
     public Capacity Capacity { get => _state.Capacity; set => _state.Capacity = value; }
 
-    /// <summary>Whether this node probes the other voters. Set it once every member knows <see cref="RoundTripProbe"/>. Until then, neither latency nor
-    /// priority moves leadership.</summary>
+    /// <summary>Whether this node measures round trips to the other voters. Enable it once every member supports <see cref="RoundTripProbe"/>. While it is off,
+    /// leadership is not transferred for latency or priority.</summary>
     public bool MeasuresRoundTrips { get => _state.RoundTrips.IsEnabled; set => _state.RoundTrips.IsEnabled = value; }
 
-    /// <summary>Call this when the process is about to stop. The leader then prefers any healthy voter to this node as its successor.</summary>
+    /// <summary>Call this when the process is about to stop. This node then reports itself as unhealthy, so transfers prefer other voters.</summary>
     public void Drain() => _state.IsDraining = true;
 
     /// <summary>Why this node last stopped leading. The value has no meaning while it leads.</summary>
@@ -209,8 +209,8 @@ public sealed partial class RaftNode
     public void PeerDisconnected(NodeId peer) => Become(_role.PeerDisconnected(peer));
 
     /// <summary>Call this if a disconnected peer accepts no new connection, or has restarted. If the peer is the leader, this node starts a
-    /// pre-vote without waiting for its election timeout. A false report is safe, and voters that still hear from the leader refuse the pre-vote.</summary>
-    /// <returns>True if this node has given up its leader.</returns>
+    /// pre-vote without waiting for its election timeout. A mistaken call is safe: voters that still hear from the leader reject the pre-vote.</summary>
+    /// <returns>True if this node has stopped following its leader.</returns>
     public bool PeerDown(NodeId peer)
     {
         Role before = _role;
@@ -239,7 +239,7 @@ public sealed partial class RaftNode
 
     /// <summary>Replaces this node's applied state with a durable snapshot. All of the snapshot's entries must be committed here. The log is unchanged. The
     /// caller must switch to the new state now, before it applies anything else.</summary>
-    /// <exception cref="RaftInvariantException">The snapshot ends before the applied state, beyond the committed entries, or inside a batch.</exception>
+    /// <exception cref="RaftInvariantException">The snapshot's last index is below the applied index, above the commit index, or inside a batch.</exception>
     public void ReplaceState(SnapshotMetadata snapshot) => _state.ReplaceState(snapshot.LastIncluded);
 
     /// <summary>Delivers the result of one of the <see cref="Ready.LogFetchRequests"/>.</summary>
@@ -323,7 +323,7 @@ public sealed partial class RaftNode
     }
 
     // Figure 2, rules for all servers: a higher term makes every node a follower. The election timer is not reset; otherwise a candidate that cannot win would
-    // delay other campaigns. The exception is a leader that steps down, because its timer was not running.
+    // delay other campaigns. Only a leader resets the timer, which does not run while it leads.
     private void EnterTerm(long term)
     {
         if (_role.Kind == RaftRole.Leader)

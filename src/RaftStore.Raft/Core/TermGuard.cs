@@ -8,7 +8,7 @@ namespace RaftStore.Raft.Core;
 /// can send a term, and terms never decrease. So one message with the highest possible term would prevent every later election.</summary>
 /// <remarks>
 /// <list type="bullet">
-/// <item>A member's term is accepted if normal elections could have reached that term.</item>
+/// <item>A member's term is accepted unless it is implausibly far ahead (<see cref="MaxTermsAhead"/>).</item>
 /// <item>While there is a leader, an unknown sender cannot change this node's term or role. But the sender may be a new member that is not in this node's log
 /// yet, and may be the only node that can win an election (thesis §4.1). Such a sender is therefore accepted once this node has had no leader for a long
 /// time.</item> </list>
@@ -19,8 +19,8 @@ internal sealed class TermGuard(CoreState state)
     /// that was offline can still rejoin.</summary>
     public const long MaxTermsAhead = 1 << 20;
 
-    /// <summary>How far a non-member's term may exceed the highest term seen from a member. The limit is far below <see cref="MaxTermsAhead"/>, so that the
-    /// other members still accept this node's messages if it adopts such a term.</summary>
+    /// <summary>How far a non-member's term may exceed the highest term seen from a member. It is far below <see cref="MaxTermsAhead"/>. So even if this node
+    /// adopts a non-member's term, the other members still accept its messages.</summary>
     public const long MaxNonMemberTermsAhead = MaxTermsAhead / 64;
 
     /// <summary>The highest term accepted from a member. Terms from non-members are not recorded. Otherwise non-members could keep raising this node's term

@@ -1,7 +1,7 @@
 namespace RaftStore.Raft.Log;
 
 /// <summary>Tracks which part of the log is on disk. The disk reports which request it has finished. Entries may be truncated and replaced while a request is
-/// in progress. When that request finishes, the new entries at the same indexes must not count as durable (an ABA problem).</summary>
+/// in progress. That request wrote the old entries, so it must not mark their replacements as durable (an ABA problem).</summary>
 /// <remarks>Invariants: <see cref="DurableIndex"/> decreases only in <see cref="Truncated"/>. An outstanding request does not cover entries that were truncated
 /// after the request was made.</remarks>
 internal sealed class DurabilityTracker(long durableIndex)

@@ -16,8 +16,8 @@ public enum EntryKind : byte
     Configuration = 2,
 }
 
-/// <summary>Identifies a command that another member forwarded to the leader, so that this member can find its command in the log.</summary>
-/// <param name="Node">The member; none if the entry records no origin.</param>
+/// <summary>Identifies a forwarded command, so that the member that forwarded it can recognize it in the log.</summary>
+/// <param name="Node">The member that forwarded the command; none if the entry records no origin.</param>
 /// <param name="Id">That member's id for the command.</param>
 public readonly record struct EntryOrigin(NodeId Node, ulong Id)
 {
@@ -77,7 +77,7 @@ public sealed class EntryBatch
 
     private const ushort Format = 1;
 
-    /// <summary>Exists only in the bytes. Readers see an <see cref="EntryKind.Command"/>.</summary>
+    /// <summary>Used only in the encoding. Such an entry is decoded as an <see cref="EntryKind.Command"/>.</summary>
     private const EntryKind CommandWithOrigin = (EntryKind)3;
 
     private EntryBatch(ReadOnlyMemory<byte> bytes)

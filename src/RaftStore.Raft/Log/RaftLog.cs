@@ -7,8 +7,8 @@ namespace RaftStore.Raft.Log;
 /// </remarks>
 internal sealed class RaftLog
 {
-    /// <summary>Entries that every follower already has may use 1/32 of the memory for lagging followers (the catch-up window). They are kept in case the
-    /// leader changes.</summary>
+    /// <summary>Entries that every follower already has are kept in case the leader changes. They may use 1/32 of the catch-up window, which is the memory
+    /// reserved for lagging followers.</summary>
     private const int ReplicatedDivisor = 32;
 
     private readonly long _catchUpBytes;

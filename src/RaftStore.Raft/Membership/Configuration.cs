@@ -8,7 +8,7 @@ namespace RaftStore.Raft.Membership;
 /// <see cref="VoterIds"/> and a majority of <see cref="OutgoingIds"/>, the voters before the change. </remarks>
 public sealed class Configuration
 {
-    /// <summary>The most read replicas of a cluster. Each costs every voter six threads, and the leader one more send for each batch.</summary>
+    /// <summary>The maximum number of read replicas. Each replica adds six threads on every voter, and one send per batch on the leader.</summary>
     public const int MaxReadReplicas = 64;
 
     private readonly ImmutableArray<NodeId> _ids;

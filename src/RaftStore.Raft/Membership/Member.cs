@@ -7,11 +7,11 @@ namespace RaftStore.Raft.Membership;
 /// <param name="ClientAddress">URL where clients reach it; empty if not known yet.</param>
 public sealed record Member(NodeId Id, string Name, string PeerAddress, string ClientAddress)
 {
-    /// <summary>The random id of the data directory that claimed this member's id; 0 if unclaimed. A second directory may not claim the same member id, because
-    /// that directory would lack the entries that the member has acknowledged.</summary>
+    /// <summary>The random id of this member's data directory; 0 until a directory claims the member id. Only one directory may claim it, because any other
+    /// would lack the entries that the member has acknowledged.</summary>
     public ulong Instance { get; init; }
 
-    /// <summary>If true, the leader promotes this learner to a voter once it has caught up. Has no meaning for a voter.</summary>
+    /// <summary>If true, the leader promotes this learner to a voter once it has caught up. Ignored for voters.</summary>
     public bool AutoPromote { get; init; }
 
     /// <summary>For a learner: the voter that it replaces. That voter leaves in the same change that promotes the learner.</summary>
@@ -20,7 +20,7 @@ public sealed record Member(NodeId Id, string Name, string PeerAddress, string C
     /// <summary>The failure domain that the member runs in (<c>--zone</c>); empty if it has none.</summary>
     public string Zone { get; init; } = "";
 
-    /// <summary>Among healthy voters, one with the highest priority leads (<c>--leader-priority</c>).</summary>
+    /// <summary>The healthy voter with the highest priority is preferred as leader (<c>--leader-priority</c>).</summary>
     public int LeaderPriority { get; init; }
 
     /// <summary>True for a learner that is never promoted, never campaigns and never votes (<c>--read-replica</c>).</summary>

@@ -23,7 +23,7 @@ public sealed record LearnerAddition(string Name, string PeerAddress, string Cli
     /// <inheritdoc cref="Member.LeaderPriority"/>
     public int LeaderPriority { get; init; }
 
-    /// <summary>True to add a read replica. <see cref="AutoPromote"/> is then ignored, and the request is refused if it replaces a voter.</summary>
+    /// <summary>True to add a read replica. <see cref="AutoPromote"/> is then ignored, and the new member may not replace a voter.</summary>
     public bool IsReadReplica { get; init; }
 
     /// <inheritdoc/>
@@ -50,7 +50,7 @@ public sealed record MemberUpdate(NodeId Id, string? PeerAddress, string? Client
     /// <summary>The new leader priority.</summary>
     public int? LeaderPriority { get; init; }
 
-    /// <summary>True to make a learner a read replica; false changes nothing. Refused for a voter, and for a learner that replaces one.</summary>
+    /// <summary>True to make a learner a read replica; false changes nothing. Not allowed for a voter, or for a learner that will replace a voter.</summary>
     public bool MakesReadReplica { get; init; }
 
     /// <inheritdoc/>

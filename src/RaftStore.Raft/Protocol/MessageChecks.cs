@@ -28,7 +28,7 @@ internal static class MessageChecks
         _ => false,
     };
 
-    // Term 0 comes from a node that has never seen an election. Such a node only rejects pre-votes and measures round trips.
+    // Term 0 comes from a node that has never seen an election. It can only send pre-vote rejections, and round-trip probes and responses.
     private static bool IsTerm(Message message)
         => message.Term <= Highest && message.Term >= (message is PreVoteResponse or RoundTripProbe or RoundTripResponse ? 0 : 1);
 

@@ -15,7 +15,7 @@ public abstract record Message(NodeId From, NodeId To, long Term);
 public sealed record PreVoteRequest(NodeId From, NodeId To, long Term, EntryId LastLog) : Message(From, To, Term);
 
 /// <summary>The response to <see cref="PreVoteRequest"/>.</summary>
-/// <param name="Term">If granted, the term in the request. If rejected, the voter's current term.</param>
+/// <param name="Term">The request's term if the pre-vote is granted; otherwise the voter's current term.</param>
 public sealed record PreVoteResponse(NodeId From, NodeId To, long Term, bool VoteGranted) : Message(From, To, Term);
 
 /// <summary>RequestVote of Figure 2.</summary>
@@ -44,7 +44,7 @@ public sealed record AppendEntriesResponse(NodeId From, NodeId To, long Term, bo
     : Message(From, To, Term);
 
 /// <summary>Maintains leadership, propagates the commit index and confirms reads (thesis §6.4).</summary>
-/// <param name="LeaderCommit">The lower of the commit index and the receiver's match index, because a heartbeat has no log consistency check. If the receiver's
+/// <param name="LeaderCommit">The commit index, capped at the receiver's match index because a heartbeat has no log consistency check. If the receiver's
 /// log ends before this index, the receiver has lost entries that it acknowledged, and it stops.</param>
 /// <param name="ReadRound">The confirmation round; 0 if the heartbeat needs no response.</param>
 /// <param name="EchoedStampMs">The timestamp from the receiver's last heartbeat response, on the receiver's monotonic clock; -1 for none.</param>
@@ -85,13 +85,13 @@ public sealed record RoundTripProbe(NodeId From, NodeId To, long Term, long Stam
 /// <summary>The response to <see cref="RoundTripProbe"/>, with the probe's term and timestamp.</summary>
 public sealed record RoundTripResponse(NodeId From, NodeId To, long Term, long StampMs, VoterReport Report) : Message(From, To, Term);
 
-/// <summary>What a voter reports about its fitness to lead. Times are in milliseconds.</summary>
-/// <param name="IsHealthy">False if the voter is stopping, or if it lately had a slow disk or no quorum. If true, <paramref name="RoundTripMs"/> is
+/// <summary>A voter's health and latency, which the leader uses to choose a successor. Times are in milliseconds.</summary>
+/// <param name="IsHealthy">False if the voter is stopping, or recently had a slow disk or could not reach a quorum. If true, <paramref name="RoundTripMs"/> is
 /// known.</param>
 /// <param name="RoundTripMs">An upper bound on the voter's round trip to its nearest quorum; -1 if unknown.</param>
 /// <param name="BaselineMs">The voter's lowest round trip so far; -1 if unknown.</param>
-/// <param name="ReachedVoters">How many other voters respond to the voter.</param>
-/// <param name="ReturnDelayMs">How long the voter must be healthy before its priority counts.</param>
+/// <param name="ReachedVoters">How many other voters respond to this voter's probes.</param>
+/// <param name="ReturnDelayMs">How long the voter must be healthy before it may take over because of its priority.</param>
 public readonly record struct VoterReport(bool IsHealthy, long RoundTripMs, long BaselineMs, long ReachedVoters, long ReturnDelayMs);
 
 /// <summary>A follower asks the leader for a read index (thesis §6.4). One request serves any number of waiting reads.</summary>

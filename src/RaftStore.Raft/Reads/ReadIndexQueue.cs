@@ -49,7 +49,7 @@ internal sealed class ReadIndexQueue(int maxReads)
     }
 
     /// <summary>Starts the next round, and assigns <paramref name="readIndex"/> (the current commit index) to the waiting reads. Pass null until an entry of
-    /// this term is committed, because the commit index may be out of date until then. With null, the reads keep waiting.</summary>
+    /// this term is committed, because the commit index may be out of date until then. If null is passed, the reads wait for a later round.</summary>
     public void StartRound(long? readIndex)
     {
         Round++;

@@ -50,7 +50,7 @@ internal sealed class ReadIndexRounds
     }
 
     /// <summary>Starts a round when heartbeats are due, whether or not a read is waiting.</summary>
-    /// <param name="isForReads">True if the round only confirms reads. It then skips the read replicas, whose responses confirm nothing.</param>
+    /// <param name="isForReads">True if the round only confirms reads. Such a round skips read replicas, which are not part of any quorum.</param>
     public void Broadcast(bool hasCommittedInTerm, bool isForReads = false)
     {
         _reads.StartRound(hasCommittedInTerm ? _state.CommitIndex : null);

@@ -32,7 +32,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// <summary>nextIndex of Figure 2: where the next message begins. In Replicate it runs ahead of the acknowledged entries.</summary>
     public long NextIndex { get; private set; } = nextIndex;
 
-    /// <summary>An upper bound on the term of the last entry that both logs share. The leader uses this bound to find the entry in its log on disk.</summary>
+    /// <summary>An upper bound on the term of the last entry where the follower's log matches. The leader uses it to find that entry on disk.</summary>
     public long MaxTerm => State == ProgressState.Probe ? _maxTerm : long.MaxValue;
 
     /// <summary>The last entry sent to the follower, or the PrevLog of a message without entries. An empty AppendEntries uses this entry as its
@@ -82,7 +82,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// <summary>True if the follower is a read replica.</summary>
     public bool IsReadReplica { get; set; }
 
-    /// <summary>For a read replica: how long this leader has been running without a message from it, in milliseconds.</summary>
+    /// <summary>How long a read replica has been silent, in milliseconds. Pauses of the leader's own process do not count.</summary>
     public long SilentMs { get; set; }
 
     /// <summary>A learner's progress towards promotion; null for a voter.</summary>

@@ -11,7 +11,7 @@ namespace RaftStore.Raft.Replication;
 /// §3.5).</summary>
 internal sealed class Replicator
 {
-    /// <summary>A read replica that catches up from the log on disk gets this fraction of a voter's buffers, because many replicas may do so at once.</summary>
+    /// <summary>Divides the fetch size and in-flight limit of a read replica that catches up from disk, because many replicas may catch up at once.</summary>
     private const int ReadReplicaDivisor = 4;
 
     private readonly CoreState _state;
@@ -102,7 +102,7 @@ internal sealed class Replicator
 
     /// <summary>The highest value that a majority of the voters has reached. In a joint configuration, a majority of the outgoing voters must have reached it
     /// too.</summary>
-    /// <param name="own">This node's value; it counts if the node votes.</param>
+    /// <param name="own">This node's value; ignored unless this node is a voter.</param>
     /// <param name="value">Gives a follower's value.</param>
     public long ReachedByMajority(long own, Func<Progress, long> value)
     {
@@ -123,9 +123,9 @@ internal sealed class Replicator
         return !isAnyFull || ReachedByMajority(_state.Capacity.InLog ? 1 : 0, HasLogSpace) > 0;
     }
 
-    /// <summary>True for a read replica that could not use entries now: it is silent, or short of memory or disk space. No commit needs it, so the leader sends
-    /// it only heartbeats, and keeps nothing for it.</summary>
-    /// <remarks>A replica that was removed for its silence stays suspended. If it applied its removal, it would stop instead of joining again.</remarks>
+    /// <summary>True for a read replica that is silent, or short of memory or disk space. Commits do not depend on replicas, so the leader sends it only
+    /// heartbeats, and retains no entries for it.</summary>
+    /// <remarks>A replica that timed out and was removed stays suspended. Otherwise it would apply its removal and stop instead of rejoining.</remarks>
     public bool IsSuspended(Progress follower)
         => follower.IsReadReplica && !(follower.Capacity.IsEnough && IsResponsive(follower) && follower.SilentMs < _state.Options.ReadReplicaTimeoutMs);
 

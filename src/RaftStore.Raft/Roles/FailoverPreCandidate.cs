@@ -3,25 +3,25 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Roles;
 
-/// <summary>A pre-vote that began on evidence of the leader's death (ADR 32). All followers get that evidence at the same moment, so no random timeout
-/// separates their campaigns. Instead, their requests show them who ranks first, and all the others withdraw.</summary>
+/// <summary>A pre-vote that starts early because the leader appears to be down (ADR 32). All followers start at once, with no random timeout to prevent a split
+/// vote. So they rank each other by their pre-vote requests, and all but the best candidate withdraw.</summary>
 /// <param name="suspect">The leader that is believed to be dead.</param>
 internal sealed class FailoverPreCandidate(CoreState state, NodeId suspect) : PreCandidate(state)
 {
-    /// <summary>A silent voter delays the election by a heartbeat interval divided by this number. Live voters notice a dead leader within a few
-    /// milliseconds of each other.</summary>
+    /// <summary>The grace period for a voter that does not respond is the heartbeat interval divided by this number. It can be short, because all live voters
+    /// notice a dead leader within a few milliseconds of each other.</summary>
     private const int GraceDivisor = 4;
 
     private readonly List<NodeId> _askedAgain = [];
     private readonly long _graceEndMs = state.NowMs + (state.Options.HeartbeatIntervalMs / GraceDivisor);
 
-    // Of five voters, the second in rank gets a majority too. So a majority is enough only once a better candidate has had time to speak.
+    // With five voters, the second-best candidate can also get a majority. So wait until all other voters have responded, or the grace period ends.
     protected override bool HasWon => base.HasWon
         && (State.NowMs >= _graceEndMs || State.Configuration.AllVoterIds.All(voter => voter == suspect || Campaign.Tally.HasResponded(voter)));
 
     public override Role Tick() => HasWon ? new Candidate(State) : base.Tick();
 
-    // The rank is the log, then the priority, then the lower id. Equal logs have the same configuration, so both nodes come to the same result.
+    // Candidates rank by log, then by priority, then by lowest id. Equal logs have the same configuration, so both nodes agree on the ranking.
     public override bool Outranks(PreVoteRequest rival) => State.Evidence.Suspect == suspect && rival.LastLog == State.Log.Last
         && (PriorityOf(State.Id), rival.From.Value).CompareTo((PriorityOf(rival.From), State.Id.Value)) > 0;
 
@@ -32,7 +32,7 @@ internal sealed class FailoverPreCandidate(CoreState state, NodeId suspect) : Pr
             return new Follower(State);
         }
 
-        // The rival may have refused this node's request because it had no evidence yet. Now it has. One repetition is enough, and cannot cause a loop.
+        // The rival may have rejected this node's request before noticing the leader's failure. Ask again, but only once, to avoid a loop.
         if (!_askedAgain.Contains(rival) && State.Configuration.IsVoter(rival))
         {
             _askedAgain.Add(rival);

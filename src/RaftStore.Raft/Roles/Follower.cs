@@ -15,7 +15,7 @@ internal sealed class Follower(CoreState state) : Role(state)
     // This log is known to match the leader's log up to this index; 0 before the first matching AppendEntries.
     private long _matchIndex;
 
-    // The highest commit index that this leader has reported. It may be ahead of the entries that have arrived.
+    // The highest commit index that this leader has reported. It may exceed this node's last index.
     private long _leaderCommit;
 
     // The PrevLogIndex of a request that still needs a success response; -1 for none. One response also acknowledges all earlier requests.
@@ -30,7 +30,7 @@ internal sealed class Follower(CoreState state) : Role(state)
 
     public override int ReadsWaiting => _reads.Count;
 
-    /// <summary>Returns a follower that trusts its former leader again, until the election timeout.</summary>
+    /// <summary>Returns a follower of the same leader after a failover is abandoned. The normal election timeout still applies.</summary>
     public static Follower Resume(CoreState state, NodeId leader) => new(state) { _leader = leader, _leaderContactMs = state.LeaderSeenMs };
 
     public override void Leave() => _reads.FailAll();
@@ -41,8 +41,8 @@ internal sealed class Follower(CoreState state) : Role(state)
     {
         if (!_leader.IsNone && _leader != leader)
         {
-            // A term has one leader, so one of the two senders is an impostor. If only the new sender is a known member, follow the new sender. The exception
-            // is a log that already has entries of this term: they came from the impostor, and log matching could not tell them from the real leader's.
+            // A term has one leader, so one of the two senders is an impostor. Switch to the new sender if it is a known member and the old sender is not. But
+            // do not switch if the log has entries of this term: they came from the impostor, and log matching cannot detect that.
             if (State.Knows(_leader) || !State.Knows(leader) || State.Log.Last.Term == State.Term)
             {
                 return false;
@@ -104,7 +104,7 @@ internal sealed class Follower(CoreState state) : Role(state)
             return this;
         }
 
-        // A node that should not lead only forgets the leader, so that it grants pre-votes and holds its requests for the next leader.
+        // A node that is unfit to lead does not campaign. It still forgets the leader, so that it grants pre-votes and queues requests for the next leader.
         State.Evidence.Accuse(peer);
         bool campaigns = State.IsVoter && State.MayCampaign && State.Capacity.IsEnough && !State.IsDiskStuck && !State.IsDraining;
         return campaigns ? new FailoverPreCandidate(State, peer) : new Follower(State);

@@ -37,7 +37,7 @@ internal sealed class Leader : Role
         _noOpIndex = state.Log.Last.Index + 1;
     }
 
-    /// <summary>The last entry that every follower has. A read replica counts only while it gets its entries from memory.</summary>
+    /// <summary>The last entry that every follower has. Read replicas are ignored while they are suspended or catching up from disk.</summary>
     public long ReplicatedIndex
     {
         get
@@ -275,8 +275,8 @@ internal sealed class Leader : Role
         }
     }
 
-    /// <summary>Milliseconds since a quorum last confirmed this leader. The applied state is at most this stale. Returns -1 if no quorum has responded yet, or
-    /// if this node has not applied all committed entries.</summary>
+    /// <summary>Milliseconds since a quorum last confirmed this leader. This is an upper bound on the staleness of the applied state. Returns -1 if no quorum
+    /// has responded yet, or if this node has not applied all committed entries.</summary>
     public long QuorumAgeMs(long nowMs)
     {
         if (FreshAsOfMs() is not (>= 0 and long asOfMs))

@@ -6,32 +6,31 @@ namespace RaftStore.Raft.Roles;
 
 /// <summary>Decides whether another voter should lead, and which one (ADR 33). There are three reasons, in this order: the leader lacks capacity, its links
 /// are slow, or a healthy voter has a higher priority. The policy only starts ordinary transfers, so safety does not depend on it.</summary>
-/// <remarks>Every comparison favours the current leader: it counts with the lower bound of its round trip, and the other voters count with their upper
-/// bounds.</remarks>
+/// <remarks>Comparisons favour the current leader: they use the lower bound of its round trip, and the upper bound for every other voter.</remarks>
 internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
 {
-    /// <summary>Differences up to this size are noise: it is the resolution of a round trip, one tick.</summary>
+    /// <summary>Differences up to this size are ignored, because round trips are measured with a resolution of one tick.</summary>
     private const int ToleranceMs = 10;
 
     private readonly RoundTripMonitor _roundTrips = state.RoundTrips;
     private long _round = state.RoundTrips.Round;
     private long _shortOfCapacitySinceMs = long.MaxValue;
 
-    // For how long this leader has been slow, or not slow. Like Progress.HealthyMs, these count rounds, so that a pause of the process counts as one round.
+    // How long this leader has been slow, and how long it has not. Each probe round adds a fixed interval, so a process pause counts as only one round.
     private long _slowMs;
     private long _notSlowMs;
 
     // The lowest round trip among the healthy voters, in the last round.
     private long _fastestMs = -1;
 
-    // A follower is caught up if it has what was committed between one and two election timeouts ago.
+    // The commit index of one to two election timeouts ago. A follower that has reached this index counts as caught up.
     private long _caughtUpIndex = state.Log.Last.Index;
     private (long Index, long FromMs) _nextCaughtUp;
 
-    // The last transfer that the policy started. This node still leads, so that transfer is running or has failed.
+    // The last transfer that the policy started. It is either running or has failed, because a successful transfer ends this role.
     private (StepDownReason Reason, long PauseMs, long AtMs)? _attempt;
 
-    // True if this node's links used to be much faster. A preferred member that has always been far away keeps leading.
+    // True if this node's round trip is far above its own baseline. Only then may slow links move leadership to a voter with a lower priority.
     private bool IsDegraded => IsFarAbove(_roundTrips.AtLeastMs, _roundTrips.BaselineMs);
 
     /// <summary>Called on every tick on which no transfer is running.</summary>
@@ -53,7 +52,7 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
             return Attempt(StepDownReason.NoCapacity, roomy);
         }
 
-        // A new leader would make the outcome of a running membership change unknown.
+        // Do not transfer during a membership change: its caller would not learn the outcome.
         if (!isNewRound || state.Configuration.IsJoint || state.ConfigurationIndex > state.CommitIndex)
         {
             return null;
@@ -63,7 +62,7 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
         return Best(reason) is { } successor ? Attempt(reason, successor) : null;
     }
 
-    /// <summary>The best successor among the voters that would remove the given reason; null if there is none. Ties go to the lowest id.</summary>
+    /// <summary>The best voter to take over for the given reason; null if no voter qualifies. Ties go to the lowest id.</summary>
     public Progress? Best(StepDownReason reason)
     {
         Progress? best = null;
@@ -79,11 +78,10 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
         return best;
     }
 
-    /// <summary>True if a transfer to this follower would be quick: its missing entries are in flight, and it responded within the last minimum election
-    /// timeout.</summary>
+    /// <summary>True if a transfer would be quick: the follower is in the Replicate state, and responded within the minimum election timeout.</summary>
     public bool IsReadyForTransfer(Progress follower) => follower.State == ProgressState.Replicate && replicator.IsResponsive(follower);
 
-    // Leadership leaves a voter that is far above, and returns only to a voter that is close. The gap between the two thresholds is the hysteresis.
+    // Hysteresis: a leader is replaced if its round trip is far above the reference, but regains leadership only when its round trip is close to it.
     private static bool IsFarAbove(long roundTripMs, long referenceMs) => roundTripMs > 2 * (referenceMs + ToleranceMs);
 
     private static bool IsCloseTo(long roundTripMs, long referenceMs) => roundTripMs <= referenceMs + (referenceMs / 2) + ToleranceMs;
@@ -111,7 +109,7 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
         _slowMs = isSlow ? _slowMs + RoundTripMonitor.IntervalMs : 0;
         _notSlowMs = isSlow ? 0 : _notSlowMs + RoundTripMonitor.IntervalMs;
 
-        // The first window of a term still holds samples from before this node led. A second later, a slow leader has been noticed.
+        // Wait one window, so that samples from before this node's election expire. Then allow one more second to detect that it is slow.
         if (_notSlowMs >= RoundTripMonitor.WindowMs + 1000)
         {
             state.Backoff.LedWell();
@@ -146,7 +144,7 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
         => follower is { MayLead: true, Capacity.IsEnough: true } && Math.Min(follower.MatchIndex, follower.AppliedIndex) >= _caughtUpIndex
             && _roundTrips.ReportOf(follower.Id) is { IsHealthy: true } report ? report : null;
 
-    // The voter is as fast as it has ever been, or as fast as any other voter. As leader, it would not leave more voters without a leader than this node does.
+    // True if the voter's round trip is close to its own baseline or to the fastest voter's, and it reaches at least as many voters as this node.
     private bool HasGoodLinks(VoterReport report)
         => IsCloseTo(report.RoundTripMs, Math.Max(report.BaselineMs, _fastestMs)) && report.ReachedVoters >= _roundTrips.ReachedVoters;
 
@@ -154,7 +152,7 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
 
     private int PriorityOf(NodeId id) => state.Configuration.Find(id)?.LeaderPriority ?? 0;
 
-    // Writes wait during a transfer, so the pause between failed attempts doubles.
+    // Back off exponentially after failed transfers, because every attempt blocks writes.
     private (StepDownReason, Progress)? Attempt(StepDownReason reason, Progress successor)
     {
         long pauseMs = 2L * state.Options.MaxElectionTimeoutMs;

@@ -74,7 +74,7 @@ internal sealed class MembershipChanger(CoreState state, Replicator replicator)
     /// <summary>Called at every tick: measures whether learners keep up, and how long read replicas have been silent.</summary>
     public void Tick()
     {
-        // While this process is frozen, it hears nobody. That time does not count as a replica's silence.
+        // Cap the elapsed time, so that a pause of this process does not make read replicas look silent.
         long elapsedMs = Math.Min(state.NowMs - _tickMs, state.Options.HeartbeatIntervalMs);
         (_tickMs, _expired) = (state.NowMs, null);
         foreach (Progress follower in replicator.Followers)

@@ -63,7 +63,7 @@ internal abstract class Role(CoreState state)
     {
     }
 
-    /// <summary>Called when all connections from a peer have ended. After a failover has begun, this may show that the evidence was misleading.</summary>
+    /// <summary>Called when all connections from a peer have ended. Abandons a failover if too few voters remain connected.</summary>
     public Role PeerDisconnected(NodeId peer)
     {
         State.Evidence.Disconnected(peer);
@@ -100,7 +100,7 @@ internal abstract class Role(CoreState state)
             // The node is not allowed to campaign, or its disk is stuck and could not persist its vote. A new term would be useless.
             State.Election.Reset();
 
-            // A campaign would forget the silent leader. A read replica must do that too, so that its clients learn that it is cut off.
+            // A read replica never campaigns, but must still forget a silent leader, so that its clients learn that it is cut off.
             return State.IsReadReplica && !LeaderId.IsNone ? new Follower(State) : this;
         }
 

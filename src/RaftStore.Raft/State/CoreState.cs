@@ -67,7 +67,7 @@ internal sealed class CoreState
 
     // A learner campaigns as a last resort, after a long time without a leader. Suppose a voter's log contains the learner's uncommitted promotion. That voter
     // needs the learner's vote, but does not get it if the learner's log is newer. The voters may then be unable to elect a leader.
-    // No log can contain a read replica's promotion, so no election ever needs a read replica.
+    // Read replicas are never promoted, so they never need to campaign.
     private bool IsLastResort => IsLongWithoutLeader && ConfigurationIndex > 0 && Configuration.IsLearner(Id) && !IsReadReplica;
 
     public HardState HardState { get; private set; }
@@ -113,7 +113,7 @@ internal sealed class CoreState
     /// <summary>False while this node may neither campaign nor lead.</summary>
     public bool MayLead { get; set; } = true;
 
-    /// <summary>Why this node last stopped leading. A leader sets this in advance, so that the reason is known when another node takes over.</summary>
+    /// <summary>Why this node last stopped leading. A leader may set it before stepping down, as when it starts a transfer.</summary>
     public StepDownReason StepDownReason { get; set; }
 
     /// <summary>Whether this node has log space and memory left.</summary>

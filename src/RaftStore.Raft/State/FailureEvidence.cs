@@ -2,18 +2,18 @@ using RaftStore.Raft.Quorum;
 
 namespace RaftStore.Raft.State;
 
-/// <summary>What closed and refused connections say about the leader (ADR 32). Evidence only shortens the wait for a pre-vote, so false evidence cannot break
+/// <summary>Detects a failed leader from closed and refused connections (ADR 32). Detection only starts a pre-vote sooner, so a false positive cannot break
 /// safety.</summary>
 internal sealed class FailureEvidence(CoreState state)
 {
-    /// <summary>Connections that ended up to this many heartbeat intervals before the leader's last message may have ended for the same reason.</summary>
+    /// <summary>Disconnects up to this many heartbeat intervals before the leader's last message count as part of the same failure.</summary>
     private const int CoincidenceHeartbeats = 2;
 
     // One item per voter at most.
     private readonly List<(NodeId Voter, long AtMs)> _disconnects = [];
     private (NodeId Leader, long Term) _suspected;
 
-    /// <summary>The leader of this term, if this node has given it up on evidence. None once the election timeout would have had the same effect.</summary>
+    /// <summary>This term's leader if it is suspected to be down, or none. Suspicion ends a minimum election timeout after its last message.</summary>
     public NodeId Suspect
         => _suspected.Term == state.Term && state.NowMs - state.LeaderSeenMs < state.Options.MinElectionTimeoutMs ? _suspected.Leader : NodeId.None;
 
@@ -30,8 +30,8 @@ internal sealed class FailureEvidence(CoreState state)
     /// <summary>Makes the leader of this term the <see cref="Suspect"/>.</summary>
     public void Accuse(NodeId leader) => _suspected = (leader, state.Term);
 
-    /// <summary>True if the voters that stayed connected could replace the leader. Otherwise the fault is probably in a proxy or in the network, and the
-    /// leader may be healthy.</summary>
+    /// <summary>True if the voters that are still connected form a quorum without the leader. Otherwise the fault is probably in a proxy or in the network, and
+    /// the leader may be healthy.</summary>
     public bool IsConclusive(NodeId leader)
     {
         long sinceMs = state.LeaderSeenMs - ((long)CoincidenceHeartbeats * state.Options.HeartbeatIntervalMs);

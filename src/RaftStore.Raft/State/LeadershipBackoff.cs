@@ -1,22 +1,23 @@
 namespace RaftStore.Raft.State;
 
-/// <summary>Remembers how this node's recent terms as leader ended, and slows down transfers that did not last. This is what stops flapping.</summary>
+/// <summary>Keeps leadership from flapping. Tracks why this node recently lost leadership, and delays further transfers accordingly.</summary>
 internal sealed class LeadershipBackoff(CoreState state)
 {
-    /// <summary>The longest backoff. Under a fault that keeps coming back, leadership moves about this often.</summary>
+    /// <summary>The longest backoff. With a recurring fault, this is roughly the time between leader changes.</summary>
     public const long MaxDelayMs = 320_000;
 
-    /// <summary>How long a preferred member must be healthy before it gets leadership. A process that fails soon after its start never gets it.</summary>
+    /// <summary>How long a higher-priority voter must be healthy before it takes over. This keeps a crash-looping process from becoming leader.</summary>
     private const long MinReturnDelayMs = 10_000;
 
-    /// <summary>The same delay after an operator moved leadership away: enough time to stop the node.</summary>
+    /// <summary>How long to wait before taking leadership back by priority after a manual transfer. The operator may want to stop this node.</summary>
     private const long RequestedReturnDelayMs = 30_000;
 
-    /// <summary>How long a leader must be slow before it transfers. The other voters' reports lag by a round trip and two rounds of probes. Without this
-    /// delay, a fault of all links would look like a fault of the leader's links.</summary>
+    /// <summary>How long a leader must be slow before it transfers. The other voters' reports lag by a round trip and two rounds of probes. Without this delay,
+    /// the leader would mistake a slowdown of all links for a slowdown of its own.</summary>
     private const long MinSlowDelayMs = 2_000;
 
-    /// <summary>A loss of leadership is forgotten after this time. It exceeds the longest backoff, so that the backoff does not start over by itself.</summary>
+    /// <summary>The backoff resets this long after the last loss of leadership. The value exceeds the longest backoff, which would otherwise reset
+    /// itself.</summary>
     private const long MemoryMs = 2 * MaxDelayMs;
 
     private long _lossDelayMs;
@@ -24,11 +25,11 @@ internal sealed class LeadershipBackoff(CoreState state)
     private long _forgetAtMs = long.MinValue;
     private bool _hasLedWell;
 
-    /// <summary>How long this node must be healthy before its priority counts, in milliseconds.</summary>
+    /// <summary>How long this node must be healthy before it may take over because of its priority, in milliseconds.</summary>
     public long ReturnDelayMs => state.NowMs < _forgetAtMs ? _returnDelayMs : MinReturnDelayMs;
 
-    /// <summary>How long this node must be slow as leader before it transfers, in milliseconds. The delay grows if the node is slow whenever it leads. The
-    /// cause is then the leader's own traffic, and the next leader would be just as slow.</summary>
+    /// <summary>How long this node must be slow as leader before it transfers, in milliseconds. The delay grows if the node is slow whenever it leads. That
+    /// pattern suggests that the load of leading is the cause, so any other leader would be just as slow.</summary>
     public long SlowDelayMs { get; private set; } = MinSlowDelayMs;
 
     /// <summary>Records that this node has led for a while without being slow.</summary>

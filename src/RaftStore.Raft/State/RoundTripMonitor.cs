@@ -7,15 +7,15 @@ namespace RaftStore.Raft.State;
 
 /// <summary>Measures this voter's round trip to its nearest quorum, and collects the other voters' results. It runs in every role, because a leader alone
 /// cannot tell whether its own links are slow or all links are.</summary>
-/// <remarks>A result is the minimum over a window: load delays some probes, but a slow link delays all of them. The core knows the time only at ticks, so each
-/// sample has two bounds: the ticks before and after the response. The lower bound leaves out the time that this node was too busy to read the
-/// response.</remarks>
+/// <remarks>The reported round trip is the minimum over a window, because load delays only some probes, while a slow link delays all of them. The clock
+/// advances only at ticks, so the ticks before and after a response give a lower and an upper bound. The lower bound excludes any time that the response waited
+/// because this node was busy.</remarks>
 internal sealed class RoundTripMonitor(CoreState state)
 {
-    /// <summary>The time between two rounds of probes. It gives a dozen samples per window.</summary>
+    /// <summary>The time between two rounds of probes. A window holds twelve rounds.</summary>
     public const int IntervalMs = 250;
 
-    /// <summary>How long a sample counts. It outlasts a reconnect or a garbage collection, and still lets a slow leader be replaced within ten
+    /// <summary>How long a sample is kept. The window is longer than a reconnect or a garbage collection, but short enough to replace a slow leader within ten
     /// seconds.</summary>
     public const int WindowMs = 3000;
 
@@ -31,7 +31,7 @@ internal sealed class RoundTripMonitor(CoreState state)
     private long _quorumStampMs = -1;
     private bool _hasNewResponses;
 
-    /// <summary>False while a member may run a build that does not know the probes.</summary>
+    /// <summary>False until every member is known to support round-trip probes.</summary>
     public bool IsEnabled { get; set; }
 
     /// <summary>The number of rounds so far. The results change only when a round starts.</summary>
@@ -40,7 +40,7 @@ internal sealed class RoundTripMonitor(CoreState state)
     /// <summary>A lower bound on the round trip to a quorum, in milliseconds; -1 if no quorum responded within the window.</summary>
     public long AtLeastMs { get; private set; } = -1;
 
-    /// <summary>An upper bound on the same round trip; -1 if there is none.</summary>
+    /// <summary>An upper bound on the round trip to a quorum, in milliseconds; -1 if unknown.</summary>
     public long AtMostMs { get; private set; } = -1;
 
     /// <summary>The lowest <see cref="AtMostMs"/> since the voters or their placement last changed; -1 if there is none.</summary>
@@ -49,7 +49,7 @@ internal sealed class RoundTripMonitor(CoreState state)
     /// <summary>The number of other voters that respond to this node.</summary>
     public int ReachedVoters { get; private set; }
 
-    /// <summary>The newest report of another voter; null if that voter does not respond.</summary>
+    /// <summary>The latest report from the given voter; null if the voter is unreachable.</summary>
     public VoterReport? ReportOf(NodeId voter) => Find(voter) is { } peer && IsReached(peer)
         ? peer.Report with { BaselineMs = Lower(peer.Report.BaselineMs, peer.BaselineMs) } : null;
 
@@ -64,7 +64,7 @@ internal sealed class RoundTripMonitor(CoreState state)
         TakeSample();
         _previousTickMs = state.NowMs;
 
-        // A transfer takes two syncs on the target, and has one election timeout.
+        // The target of a transfer must sync twice within one election timeout, so each sync may take at most half of it.
         bool isDiskSlow = state.Durability.StalledSinceMs is >= 0 and long sinceMs && state.NowMs - sinceMs > state.Options.MinElectionTimeoutMs / 2;
         if (isDiskSlow || AtMostMs < 0)
         {
@@ -109,7 +109,7 @@ internal sealed class RoundTripMonitor(CoreState state)
         _configuration = state.Configuration;
         if (before != _configuration && (before is null || !PlacementOf(before).SequenceEqual(PlacementOf(_configuration))))
         {
-            // The distances may have changed on purpose, so the baselines start again.
+            // The voters or their placement changed, so the old round trips may no longer apply. Reset the baselines.
             _peers = state.IsVoter ? [.. _configuration.AllVoterIds.Where(id => id != state.Id).Select(id => new Peer(id))] : [];
             _samples.Clear();
             (AtLeastMs, AtMostMs, BaselineMs) = (-1, -1, -1);
@@ -166,7 +166,7 @@ internal sealed class RoundTripMonitor(CoreState state)
         }
     }
 
-    // A message that waited for the disk would measure the disk.
+    // Drop the message if it would have to wait for the disk, because disk latency would distort the round trip.
     private void Send(Message message)
     {
         if (state.Output.IsHardStateDurable)
@@ -194,14 +194,14 @@ internal sealed class RoundTripMonitor(CoreState state)
     {
         public NodeId Id { get; } = id;
 
-        /// <summary>The newest of this node's timestamps that the peer has echoed; -1 for none.</summary>
+        /// <summary>When this node sent the latest probe that the peer responded to; -1 for none.</summary>
         public long StampMs { get; set; } = -1;
 
         public long RespondedMs { get; set; }
 
         public VoterReport Report { get; set; }
 
-        /// <summary>The lowest round trip that the peer has reported. The peer forgets its own baseline when it restarts.</summary>
+        /// <summary>The lowest round trip that the peer has reported. It is kept here too, because the peer loses its baseline when it restarts.</summary>
         public long BaselineMs { get; set; } = -1;
     }
 }

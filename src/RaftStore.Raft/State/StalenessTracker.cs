@@ -1,16 +1,16 @@
 namespace RaftStore.Raft.State;
 
-/// <summary>Bounds how old this node's applied state is. Each heartbeat echoes a timestamp from this node's own clock. The heartbeat also says how long ago a
-/// quorum last confirmed the leader. Subtracting this duration from the timestamp gives a local time T. Once this node has applied the heartbeat's commit
-/// index, it has every write acknowledged before T. Clocks of two machines are never compared.</summary>
+/// <summary>Computes an upper bound on the staleness of this node's applied state. Each heartbeat echoes a timestamp from this node's own clock. The heartbeat
+/// also says how long ago a quorum last confirmed the leader. Subtracting this duration from the timestamp gives a local time T. Once this node has applied the
+/// heartbeat's commit index, it has every write acknowledged before T. Clocks of two machines are never compared.</summary>
 internal sealed class StalenessTracker(long startMs)
 {
-    // Up to two bounds are pending: the next to take effect, and the newest. A bound takes effect when its commit index is applied. If each heartbeat replaced
-    // the only pending bound, no bound would ever take effect on a node that applies slowly.
+    // A staleness bound takes effect when its commit index is applied. Keep the oldest pending bound as well as the newest. With only the newest, a node that
+    // applies slowly would never reach it, because every heartbeat would replace it.
     private StalenessBound? _next;
     private StalenessBound? _newest;
 
-    /// <summary>The applied state holds everything acknowledged before this monotonic time; -1 if no such time is known yet.</summary>
+    /// <summary>Every write acknowledged before this monotonic time has been applied here; -1 if unknown.</summary>
     public long AsOfMs { get; private set; } = -1;
 
     /// <summary>Records the bound from a heartbeat. It takes effect once <paramref name="commitIndex"/> is applied.</summary>

@@ -13,8 +13,8 @@ namespace RaftStore.Server.Connections;
 /// <summary>TLS for clients. Each new connection uses the newest certificate. A connection is closed if the client certificate's CA is removed.</summary>
 internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings settings)
 {
-    /// <summary>How long a connection stays open after the CA of its client certificate is removed. The delay lets the server announce the close in a response,
-    /// which is the only way in HTTP/1.1.</summary>
+    /// <summary>How long a connection stays open after the CA of its client certificate is removed. HTTP/1.1 can announce a close only in a response, so the
+    /// server waits this long for one more request.</summary>
     private const int IdleMs = 1000;
 
     /// <summary>True if the CA of the client's certificate was removed, so the connection should close after this request.</summary>
@@ -73,7 +73,7 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
         Task serving = next(connection);
         await serving.WaitAsync(distrusted).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
 
-        // Close gracefully, because the client may have a new certificate and must not lose requests. Streams never end, so abort them after a timeout.
+        // Close gracefully, because the client may have a new certificate and must not lose requests. Abort after a timeout, because a stream may never end.
         if (!await EndsWithinAsync(IdleMs))
         {
             connection.Features.GetRequiredFeature<IConnectionLifetimeNotificationFeature>().RequestClose();

@@ -1,7 +1,7 @@
 namespace RaftStore.Server.Connections;
 
-/// <summary>Decodes <c>Content-Length</c> for Kestrel, and turns every non-digit into a letter. Kestrel would otherwise accept a leading sign. RFC 9110 §8.6
-/// forbids a sign, and other servers may interpret it differently.</summary>
+/// <summary>Decodes <c>Content-Length</c> for Kestrel, and replaces non-digits with a letter so that Kestrel rejects the value. Kestrel would otherwise accept
+/// a leading sign. RFC 9110 §8.6 forbids a sign, and other servers may interpret it differently.</summary>
 internal sealed class ContentLengthHeaderEncoding : ASCIIEncoding
 {
     /// <inheritdoc/>

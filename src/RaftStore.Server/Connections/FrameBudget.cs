@@ -15,7 +15,7 @@ namespace RaftStore.Server.Connections;
 /// <param name="maxStreams">How many streams the connection may have open.</param>
 internal sealed class FrameBudget(int maxStreams)
 {
-    /// <summary>How many useless frames a client may send per second. Ordinary clients send only a few.</summary>
+    /// <summary>How many unnecessary frames, such as empty DATA frames, a client may send per second. Ordinary clients send only a few.</summary>
     public const int WastePerSecond = 1000;
 
     private const int PrefaceBytes = 24;
@@ -31,8 +31,8 @@ internal sealed class FrameBudget(int maxStreams)
     /// <summary>The control frames that a client may always send per stream: a priority, a window update and a reset.</summary>
     private const int RepliesPerStream = 3;
 
-    /// <summary>The client may send one control frame for every this many bytes that the server sends. A DATA frame has at least 10 bytes, so the client can
-    /// always respond with two window updates.</summary>
+    /// <summary>The client may send one control frame for every this many bytes that the server sends. That allows two window updates even for the smallest
+    /// DATA frame (10 bytes).</summary>
     private const int SentBytesPerReply = 5;
 
     private readonly byte[] _header = new byte[HeaderBytes];
@@ -65,8 +65,8 @@ internal sealed class FrameBudget(int maxStreams)
     /// <remarks>The budget lets a client open the maximum number of streams at once, before any of them is served.</remarks>
     public bool IsFlood => _isGrpcClient ? _waste > WastePerSecond : _waste + _rapidResets > WastePerSecond || _unservedStreams > maxStreams + WastePerSecond;
 
-    /// <summary>Records a valid request. Kestrel drops malformed streams silently, so every new stream counts against the budget until this method reports it
-    /// as valid. Thread-safe.</summary>
+    /// <summary>Records a valid request. Every new stream counts against the budget until this method is called for it, because Kestrel does not report
+    /// malformed streams. Thread-safe.</summary>
     public void NoteRequest() => Interlocked.Increment(ref _requests);
 
     /// <summary>Records that a gRPC call was admitted. The client may then cancel any number of calls. A cancelled call costs no more than a completed call,

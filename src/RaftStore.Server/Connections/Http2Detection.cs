@@ -46,7 +46,7 @@ internal static class Http2Detection
     public static bool IsHttp2(ConnectionContext connection)
         => connection.Features.Get<ITlsApplicationProtocolFeature>() is { } chosen && chosen.ApplicationProtocol.Span.SequenceEqual("h2"u8);
 
-    /// <summary>Whether a request really came over TLS. Plaintext HTTP/2 only pretends to use TLS.</summary>
+    /// <summary>Whether a request really came over TLS. Plaintext HTTP/2 connections have a fake TLS feature, which does not count.</summary>
     public static bool IsTls(HttpContext context) => context.Features.Get<ITlsConnectionFeature>() is not (null or FakeAlpnFeature);
 
     private static async ValueTask<ReadResult> ReadAsync(ConnectionContext connection, TimeSpan timeout)

@@ -80,8 +80,8 @@ internal sealed class Http2Input(ConnectionContext connection, IDuplexPipe trans
     /// <inheritdoc/>
     public override ValueTask CompleteAsync(Exception? exception = null) => transport.Input.CompleteAsync(exception);
 
-    /// <summary>Pauses reading, then closes the connection if it still exceeds the budget. The pause gives a gRPC client time to get a call admitted, after
-    /// which its cancellations no longer count against the budget.</summary>
+    /// <summary>Pauses reading, then closes the connection if it still exceeds the budget. The pause gives the server time to admit a gRPC call. Once it has,
+    /// the client's cancellations no longer count against the budget.</summary>
     private async Task CloseIfFloodAsync(CancellationToken cancellationToken)
     {
         for (int waitedMs = 0; budget.IsFlood && waitedMs < PauseMs; waitedMs += PollIntervalMs)

@@ -10,7 +10,7 @@ internal sealed class SlowClientLimiter(int maxPermits)
     /// <summary>The most memory that a slow connection holds: Kestrel's 64 KiB buffer, 64 KiB for the next write, the read-ahead, and other overhead.</summary>
     private const int PermitBytes = 160 << 10;
 
-    /// <summary>While there are more slow connections than this, all of them get <see cref="ClientSocketOptions.ShortStallTimeout"/>.</summary>
+    /// <summary>Above this many slow connections, every slow connection gets the <see cref="ClientSocketOptions.ShortStallTimeout"/>.</summary>
     private const int MaxWithLongTimeout = 16;
 
     private readonly Lock _gate = new();
@@ -36,7 +36,7 @@ internal sealed class SlowClientLimiter(int maxPermits)
         return new Problem(ProblemType.Overloaded, "This client has too many unread responses. Read those first, or try again later.");
     }
 
-    /// <summary>True if the client may take another permit, which requires that it holds fewer permits than are still free.</summary>
+    /// <summary>True if the client may take another permit. A client's permit count must be below the number of free permits.</summary>
     public bool HasCapacity(IPAddress client)
     {
         lock (_gate)

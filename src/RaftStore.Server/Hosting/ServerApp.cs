@@ -32,7 +32,7 @@ internal static class ServerApp
     /// <summary>The minimum read-ahead, which is the size of one Kestrel buffer.</summary>
     private const int MinReadAheadBytes = 4 << 10;
 
-    /// <summary>On nodes with little memory, the read-ahead is reduced so that this many unfinished requests fit into 1/16 of the memory.</summary>
+    /// <summary>Sizes the read-ahead on a node with little memory: this many unfinished requests must fit into 1/16 of the memory.</summary>
     private const int UnfinishedRequests = 2000;
 
     private static readonly TimeSpan HeadersTimeout = TimeSpan.FromSeconds(10);
@@ -68,7 +68,7 @@ internal static class ServerApp
         AddServices(builder.Services, settings, loggers);
         builder.Services.AddApi();
 
-        // Every request completes within this timeout. Connections that stay open longer belong to clients that never finish sending or reading.
+        // Every request completes within this timeout. A connection stays open longer only if its client stops sending or reading.
         builder.Services.Configure<HostOptions>(options => options.ShutdownTimeout = TimeSpan.FromMilliseconds(settings.RequestTimeoutMs + 500));
         WebApplication app = builder.Build();
         app.UseApi();

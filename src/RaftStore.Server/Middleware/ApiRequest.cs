@@ -18,7 +18,7 @@ internal sealed record ApiRequest(RequestTarget Target, EndpointPolicy Policy)
     /// <summary>Who sent the request.</summary>
     public Caller Caller { get; set; }
 
-    /// <summary>Gives a long response its turns; null until the caller is known.</summary>
+    /// <summary>Schedules the slices of a long response fairly; null until the caller is identified.</summary>
     public FairQueuing? Fairness { get; set; }
 
     /// <summary>The idempotency key and the fence from the headers; null if there are none.</summary>

@@ -1,6 +1,6 @@
 namespace RaftStore.Server.Middleware;
 
-/// <summary>The state that the node must be in to serve an endpoint. Each value includes the requirements of the values before it.</summary>
+/// <summary>The state that the node must be in to serve an endpoint. Each state implies all the states listed before it.</summary>
 internal enum RequiredNodeState
 {
     /// <summary>Any state.</summary>
@@ -20,7 +20,7 @@ internal enum RequiredNodeState
 internal interface IErrorFormat
 {
     /// <summary>Writes an error response.</summary>
-    /// <returns>False if the client does not use this format. The client then gets <c>application/problem+json</c>.</returns>
+    /// <returns>False if the client expects another error format. The error is then written as <c>application/problem+json</c>.</returns>
     bool TryWrite(HttpContext context, Problem problem);
 
     /// <summary>Returns the audit outcome of the error that the handler wrote in this format. Returns null if the handler wrote no error.</summary>
@@ -67,8 +67,8 @@ internal sealed record EndpointPolicy
     /// <summary>True if a request may wait for other requests, as watches and locks do.</summary>
     public bool IsLongRunning { get; init; }
 
-    /// <summary>True for etcd's API. etcd's clients do not retry a rejected write. So a node delays their requests while it starts, and keeps serving them
-    /// while it stops. Each request also extends the lifetime of its login token.</summary>
+    /// <summary>True for an endpoint of etcd's API. Because etcd's clients do not retry a rejected write, a starting node delays their requests, and a stopping
+    /// node keeps serving them. Each request also extends the lifetime of its login token.</summary>
     public bool IsEtcd { get; init; }
 
     /// <summary>True for a gRPC method.</summary>

@@ -69,7 +69,7 @@ internal sealed class ExactRoutingMiddleware
         return path.IsEmpty;
     }
 
-    /// <summary>Confirms or replaces the endpoint that routing chose.</summary>
+    /// <summary>Checks that the endpoint chosen by routing matches the raw request, and routes the request again if it does not.</summary>
     public Task InvokeAsync(HttpContext context)
     {
         RequestTarget target = RequestTarget.Parse(context.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget);

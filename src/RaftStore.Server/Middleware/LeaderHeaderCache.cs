@@ -4,18 +4,18 @@ using RaftStore.Raft.Membership;
 namespace RaftStore.Server.Middleware;
 
 /// <summary>The leader's name and the term as text, cached until either changes. Immutable.</summary>
-/// <remarks>The texts also depend on the configuration. A node that has just joined replays old configurations, which may not include the current leader. The
-/// node learns the leader's name only from a later configuration.</remarks>
+/// <remarks>The cache is also refreshed when the configuration changes. A node that has just joined replays old configurations, so it may know the leader's id
+/// before it knows the leader's name.</remarks>
 internal sealed class LeaderHeaderCache
 {
-    /// <summary>The texts to use before the node has a status.</summary>
+    /// <summary>The header values to use before the node has a status.</summary>
     public static readonly LeaderHeaderCache Unknown = new();
 
     private readonly NodeId _leader;
     private readonly long _term;
     private readonly Configuration? _members;
 
-    /// <summary>Creates the texts for a status.</summary>
+    /// <summary>Creates the header values for a status.</summary>
     public LeaderHeaderCache(NodeStatus status)
     {
         _leader = status.Leader;
@@ -33,6 +33,6 @@ internal sealed class LeaderHeaderCache
     /// <summary>The term, in digits.</summary>
     public string TermText { get; }
 
-    /// <summary>True if the texts still match the status.</summary>
+    /// <summary>True if the header values still match the status.</summary>
     public bool Matches(NodeStatus status) => status.Leader == _leader && status.Term == _term && ReferenceEquals(status.Configuration, _members);
 }

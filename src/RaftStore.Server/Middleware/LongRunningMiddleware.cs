@@ -2,7 +2,7 @@ using RaftStore.Server.Connections;
 
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Applies an HTTP/2 connection's limit of <see cref="LongRunningLimiter"/>.</summary>
+/// <summary>Limits the number of long-running requests per HTTP/2 connection; see <see cref="LongRunningLimiter"/>.</summary>
 internal sealed class LongRunningMiddleware(RequestDelegate next)
 {
     /// <summary>Counts the request while it runs, if its endpoint is long-running.</summary>

@@ -5,7 +5,7 @@ namespace RaftStore.Server.Middleware;
 /// <summary>Media types that the API distinguishes.</summary>
 internal static class MediaTypes
 {
-    /// <summary>The media type of an item or a page.</summary>
+    /// <summary>The media type of a single JSON document, such as an item or a page of a list.</summary>
     public const string Json = "application/json";
 
     /// <summary>A stream of items, one per line.</summary>

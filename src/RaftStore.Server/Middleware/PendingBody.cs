@@ -8,7 +8,7 @@ internal sealed class PendingBody
 {
     public PendingBody() => Node = new LinkedListNode<PendingBody>(this);
 
-    /// <summary>This body's node in the list of all arriving bodies. The node is in the list only while memory is reserved.</summary>
+    /// <summary>This body's entry in the linked list of arriving bodies. It is in the list only while the body has memory reserved.</summary>
     public LinkedListNode<PendingBody> Node { get; }
 
     /// <summary>The reader of the request body. Aborting the body cancels the pending read, which wakes the request.</summary>

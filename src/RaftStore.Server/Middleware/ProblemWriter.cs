@@ -38,7 +38,7 @@ internal static class ProblemWriter
 
         if (problem.Type == ProblemType.NoLeader || problem.Type == ProblemType.Diverged)
         {
-            // A TCP load balancer can choose another node only for a new connection. Running requests on this one continue.
+            // Close the connection after its running requests, so that a TCP load balancer can send the client to another node.
             context.Features.Get<IConnectionLifetimeNotificationFeature>()?.RequestClose();
         }
 

@@ -24,7 +24,7 @@ internal ref struct QueryReader(ReadOnlySpan<char> query)
     }
 
     /// <summary>Reads a query that may have one flag and nothing else.</summary>
-    /// <param name="known">The flag; null if the query must be empty.</param>
+    /// <param name="known">The name of the allowed flag; null if the query must be empty.</param>
     /// <returns>The error, or null.</returns>
     public static Problem? ParseFlag(RequestTarget target, string? known, out bool isSet)
     {

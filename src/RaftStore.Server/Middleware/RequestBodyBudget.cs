@@ -14,8 +14,8 @@ internal sealed class RequestBodyBudget : IDisposable
     /// <summary>How many times a new body waits for memory before it is refused. The waits total less than a second.</summary>
     public const int MaxRetries = 3;
 
-    /// <summary>A body without progress for this long is aborted. For comparison, a client that sends 10 kB/s delivers <see cref="StepBytes"/> more than twice
-    /// a second.</summary>
+    /// <summary>A body without progress for this long is aborted. Even a slow client that sends 10 kB/s makes progress (<see cref="StepBytes"/>) more than
+    /// twice a second.</summary>
     public static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>The stall timeout while other bodies are waiting for memory.</summary>
@@ -56,14 +56,14 @@ internal sealed class RequestBodyBudget : IDisposable
         }
     }
 
-    /// <summary>The limit for a machine or container with this much memory. The limit is 1/16 of the memory, up to 64 MiB, but always fits one body of the
-    /// maximum length.</summary>
+    /// <summary>Computes the budget from the memory of the machine or container. The budget is 1/16 of that memory, up to 64 MiB. It is always large enough for
+    /// one body of the maximum length.</summary>
     public static long MaxBytesFor(long memoryBytes) => Math.Max(Kv.HardLimits.MaxValueBytes + (1 << 20), Math.Min(memoryBytes / 16, 64L << 20));
 
     /// <inheritdoc/>
     public void Dispose() => _timer.Dispose();
 
-    /// <summary>Waits long enough that a currently stalled body may be aborted to free its memory.</summary>
+    /// <summary>Waits before the next attempt to reserve memory. By then, a body that is stalled now can be aborted.</summary>
     public Task WaitForRetryAsync() => Task.Delay(StallTimeoutUnderPressure, _time);
 
     /// <summary>Reserves memory for more of a body, if necessary by aborting another body.</summary>
@@ -158,8 +158,8 @@ internal sealed class RequestBodyBudget : IDisposable
             return slowest;
         }
 
-        // No body is stalled, so evict a body of the client that holds the most memory. Evict only if that client holds more than the newcomer's client would
-        // with the new bytes, so that clients with equal shares do not keep evicting each other.
+        // No body is stalled, so evict a body of the client that holds the most memory. That client must hold more than the requesting client would after this
+        // reservation. Otherwise two clients with equal shares would keep evicting each other.
         (IPAddress client, long held) = _bytesByClient.MaxBy(entry => entry.Value);
         return held > _bytesByClient.GetValueOrDefault(newcomer.Client) + bytes ? _bodies.First(body => body.Client.Equals(client)) : null;
     }

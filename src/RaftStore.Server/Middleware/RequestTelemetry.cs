@@ -57,7 +57,7 @@ internal sealed class RequestTelemetry
     }
 
     /// <summary>Records that a request has begun. Call <see cref="End"/> when the request ends.</summary>
-    /// <returns>The request's span. Null if the request is a probe or there is no listener. A span names the route pattern, never a key.</returns>
+    /// <returns>The request's span. Null if the endpoint is unmetered, or tracing has no listener. A span names the route pattern, never a key.</returns>
     public Activity? Begin(HttpContext context, ApiRequest request)
     {
         Interlocked.Increment(ref _inFlight);

@@ -24,7 +24,7 @@ internal static class ResponseMemoryLimiter
     public static async ValueTask<Problem?> HoldAsync(this MemoryLimiter responses, HttpContext context, long bytes) => bytes == 0
         ? null : Keep(responses, context, bytes, await responses.AcquireAsync(OwnerOf(context), bytes, Timeout, context.RequestAborted));
 
-    /// <summary>Charges memory that the response already holds. This method never waits, because waiting would keep that memory in use for longer.</summary>
+    /// <summary>Charges already allocated response memory to the budget. Never waits for the budget, because the memory would stay in use meanwhile.</summary>
     /// <returns>Null, or the error to respond with.</returns>
     public static Problem? HoldOrRefuse(this MemoryLimiter responses, HttpContext context, long bytes)
         => Keep(responses, context, bytes, responses.TryAcquire(OwnerOf(context), bytes));
@@ -60,7 +60,7 @@ internal static class ResponseMemoryLimiter
     /// <returns>False if the client has disconnected.</returns>
     public static ValueTask<bool> SendAsync(this PipeWriter writer) => writer.UnflushedBytes < SendBytes ? ValueTask.FromResult(true) : FlushAsync(writer);
 
-    /// <summary>Like <see cref="SendAsync(PipeWriter)"/>, and after a flush waits for the request's next turn.</summary>
+    /// <summary>Like <see cref="SendAsync(PipeWriter)"/>, but yields to other requests after each flush (fair queuing).</summary>
     public static ValueTask<bool> SendInTurnsAsync(this HttpResponse response) =>
         response.BodyWriter.UnflushedBytes < SendBytes ? ValueTask.FromResult(true) : FlushAndYieldAsync(response);
 
@@ -68,7 +68,7 @@ internal static class ResponseMemoryLimiter
     public static ScanTurn NextTurn(this HttpContext context) =>
         context.Features.Get<ApiRequest>() is { Fairness: { } fairness } request ? fairness.NextTurn(request.Caller) : default;
 
-    /// <summary>Waits for a turn if a JSON body is so long that parsing it takes as long as a slice of a scan.</summary>
+    /// <summary>Queues the parsing of a large JSON body like a scan, because it takes as much CPU time as one slice of a scan.</summary>
     /// <returns>Null, or the error to respond with. The body counts towards the queue's memory while it waits.</returns>
     public static ValueTask<Problem?> TurnToParseAsync(this ApiRequest request, int bodyBytes) =>
         bodyBytes > ChunkBytes && request.Fairness is { } fairness ? fairness.FirstTurnAsync(request.Call, bodyBytes) : default;

@@ -5,7 +5,7 @@ using Tag = System.Collections.Generic.KeyValuePair<string, object?>;
 namespace RaftStore.Server.Telemetry;
 
 /// <summary>Collects the instruments of one <see cref="Meter"/>, and writes them in the Prometheus text format, version 0.0.4. Thread-safe.</summary>
-/// <remarks>OpenTelemetry's exporter for this format is in beta, adds a label to every sample, and omits counters that were never incremented.</remarks>
+/// <remarks>We do not use OpenTelemetry's exporter: it is in beta, adds a label to every sample, and omits counters that were never incremented.</remarks>
 internal sealed class PrometheusExporter : IDisposable
 {
     /// <summary>The media type of the format.</summary>
@@ -34,7 +34,7 @@ internal sealed class PrometheusExporter : IDisposable
     }
 
     /// <summary>Exports an instrument under a second name too. This costs nothing between scrapes.</summary>
-    /// <param name="relabel">Maps the labels of a series to those of its copy. Different series must stay different.</param>
+    /// <param name="relabel">Maps the original's labels to the alias's labels. No two series may map to the same labels.</param>
     /// <exception cref="InvalidOperationException">The meter has no instrument named <paramref name="original"/>.</exception>
     public void AddAlias(string name, string original, Func<Tag[], Tag[]> relabel) =>
         _aliases.Enqueue(new MetricAlias(name, _families.Single(family => family.Name == original), relabel));

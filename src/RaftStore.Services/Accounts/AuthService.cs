@@ -95,8 +95,8 @@ internal sealed class AuthService(KvService store, Authorizer permissions, Passw
 
         (string? hash, Problem? unusable) = await makeHash(current!.FindUser(name));
 
-        // Proposing as Caller.Cluster is safe: the callback authorizes the real caller, and the change is applied only if the auth rules have not changed since
-        // that check.
+        // It is safe to propose as Caller.Cluster, because the callback authorizes the real caller. The change is applied only if the auth rules are still the
+        // ones that the callback checked.
         return unusable ?? await ChangeAsync(call with { Caller = Caller.Cluster }, rules => (condition, rules.FindUser(name)) switch
         {
             _ when AuthorizeUserChange(call, rules, name, roles) is { } denied => new AuthDecision(null, denied),

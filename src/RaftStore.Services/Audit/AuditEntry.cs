@@ -9,7 +9,7 @@ namespace RaftStore.Services.Audit;
 /// <param name="from">Where the request came from.</param>
 internal sealed class AuditEntry(AuditLog log, string action, string? who, string? from)
 {
-    /// <summary>The maximum number of keys or ranges per line. Larger requests span lines. All but the last line have the outcome <c>continued</c>.</summary>
+    /// <summary>The maximum number of keys or ranges per line. If a request needs more lines, all but its last have the outcome <c>continued</c>.</summary>
     private const int MaxKeys = HardLimits.MaxPlainOperations;
 
     /// <summary>Paths and names are cut after this many characters, because an attacker may have chosen them.</summary>
@@ -65,7 +65,7 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
 
     private static string Cut(string text) => text.Length <= MaxTextLength ? text : string.Concat(text.EnumerateRunes().Take(MaxTextLength)) + "…";
 
-    /// <summary>Records keys that a request accesses or is about.</summary>
+    /// <summary>Records keys that a request accesses or refers to.</summary>
     public void Note(KeyRange keys, KeyAccess access)
     {
         // A written key is listed separately even if it lies in a listed range. A key that is both read and written is listed once.

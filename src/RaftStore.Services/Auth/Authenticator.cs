@@ -19,7 +19,7 @@ internal sealed class Authenticator(NodeHost host, Authorizer permissions, Passw
 
     private readonly ConditionalWeakTable<X509Certificate2, string> _names = [];
 
-    /// <summary>A cache of recently validated tokens, each with the auth rules that validated it.</summary>
+    /// <summary>A cache of recently validated tokens. An entry is valid only until the auth rules change.</summary>
     private readonly ConcurrentDictionary<string, KnownToken> _known = new(StringComparer.Ordinal);
 
     /// <summary>Checks a name and a password.</summary>
@@ -58,7 +58,7 @@ internal sealed class Authenticator(NodeHost host, Authorizer permissions, Passw
         NameIn(certificate) is { } name ? CallerOf(rules.FindUser(name), anonymous) : anonymous;
 
     /// <summary>Checks a token, with or without the Bearer prefix.</summary>
-    /// <param name="extendsLogin">True to keep the login valid for another <c>--login-ttl</c> from now, as in etcd.</param>
+    /// <param name="extendsLogin">True to extend a login token's expiry to <c>--login-ttl</c> from now, as etcd does.</param>
     public ValueTask<(Caller Caller, Problem? Problem)> IdentifyAsync(Caller anonymous, AuthView? rules, string presented, bool extendsLogin)
     {
         ReadOnlySpan<char> token = (presented.StartsWith(Bearer, StringComparison.OrdinalIgnoreCase) ? presented.AsSpan(Bearer.Length) : presented).Trim();

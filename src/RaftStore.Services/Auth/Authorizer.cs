@@ -32,9 +32,9 @@ internal sealed class Authorizer(NodeHost host)
     /// <summary>Records that this node has confirmed with a quorum that its state is current.</summary>
     public void NoteCaughtUp() => _hasCaughtUp = true;
 
-    /// <summary>Checks that this node's auth rules are recent enough to authorize a stale read. A restarted node whose rules have authentication disabled must
-    /// catch up first, because it may have been enabled while the node was down. A node with no leader, users or tokens is exempt, because its data was never
-    /// protected.</summary>
+    /// <summary>Checks that this node's auth rules are recent enough to authorize a stale read. If authentication is disabled in those rules, a restarted node
+    /// must catch up first: authentication may have been enabled while the node was down. A node with no leader, users or tokens is exempt, because its data
+    /// was never protected.</summary>
     /// <returns>Null if this node's auth rules can be used.</returns>
     public Problem? CheckCaughtUp()
     {
@@ -44,7 +44,7 @@ internal sealed class Authorizer(NodeHost host)
     }
 
     /// <summary>Checks a call.</summary>
-    /// <param name="rules">The users and roles. Null if the node has no state yet, and therefore nothing to protect.</param>
+    /// <param name="rules">The users and roles. Null if the node has loaded no data yet; every call is then allowed.</param>
     public static Problem? Check(in ServiceCall call, AuthView? rules)
     {
         if (call.Permission == RequiredPermission.None || rules is not { IsEnabled: true })

@@ -9,7 +9,7 @@ namespace RaftStore.Services.Auth;
 /// <param name="From">The connection's remote address. Headers such as <c>X-Forwarded-For</c> are ignored, because a client can write anything there.</param>
 internal readonly record struct Caller(long Account, string? Name, IPAddress? From = null)
 {
-    /// <summary>The connection's remote port. It tells the connections of one address apart.</summary>
+    /// <summary>The connection's remote port. It distinguishes connections from the same address.</summary>
     public int Port { get; init; }
 
     /// <summary>A hash of the connection. It is seeded per process, so a client cannot choose a port that shares the queues of another connection.</summary>

@@ -28,9 +28,9 @@ internal enum RequiredPermission
     /// <summary>Any authenticated caller may call.</summary>
     Authenticated = 1 << 6,
 
-    /// <summary>The caller must be authenticated, and be allowed to read or write the requested keys. The keys are checked where they are accessed.</summary>
+    /// <summary>The caller must be authenticated, and be allowed to read or write the requested keys. Each key is checked later, on access.</summary>
     Keys = 1 << 7,
 
-    /// <summary>Combined with an admin permission, lets users without that permission act on their own account. The handler checks the account.</summary>
+    /// <summary>Modifies an admin permission: a user who lacks it may still act on their own account. The handler must check whose account it is.</summary>
     OrSelf = 1 << 8,
 }

@@ -18,7 +18,7 @@ internal readonly record struct ServiceCall(Caller Caller, RequiredPermission Pe
     /// <summary>The audit entry that records which keys the call accesses; null if the call is not audited.</summary>
     public AuditEntry? Audit { get; init; }
 
-    /// <summary>True if the call renews a lease. It then does not queue behind ordinary requests.</summary>
+    /// <summary>True if the call renews a lease. Renewals do not queue behind ordinary requests.</summary>
     public bool IsRenewal { get; init; }
 
     /// <summary>The deadline of this call if it starts at the given time. Both are in milliseconds on the node's clock.</summary>

@@ -7,9 +7,9 @@ using RaftStore.Node;
 namespace RaftStore.Services.Backup;
 
 /// <summary>Decides when this node takes a backup, archives changes and prunes, and reports failures. It exists only with <c>--backup-to</c>.</summary>
-/// <remarks>The target is the only record of what was done, so a restart or a new leader loses nothing. The leader does the work when it is due. A follower
-/// does the same work if its own target shows that the work is overdue (ADR 30). All work runs on one dedicated thread, so a target that hangs blocks nothing
-/// else. The public members are thread-safe.</remarks>
+/// <remarks>Progress is read from the backup target, so it survives a restart or a leader change. Normally the leader does the work. A follower takes over if
+/// its own backup target shows that the work is overdue (ADR 30). All work runs on one dedicated thread, so a target that hangs blocks nothing else. The public
+/// members are thread-safe.</remarks>
 #pragma warning disable CA1001 // The thread may outlive the server if the target hangs, so only the thread disposes of anything.
 internal sealed class BackupScheduler
 #pragma warning restore CA1001
@@ -19,7 +19,7 @@ internal sealed class BackupScheduler
     /// <summary>How often <see cref="BackupWriter.Watch"/> runs. The interval determines the precision of the timestamps of archived changes.</summary>
     private const int WatchIntervalMs = 100;
 
-    /// <summary>A follower allows the leader this multiple of the expected upload time before it takes a full backup itself.</summary>
+    /// <summary>A follower takes over a due full backup only after waiting this many times the expected upload time.</summary>
     private const int SlowestUpload = 10;
 
     /// <summary>The time without a response after which the target is considered unresponsive. Requests to S3 time out earlier, but a network file system may
@@ -50,7 +50,7 @@ internal sealed class BackupScheduler
     private ArchiveFile? _justVerified;
     private string? _loggedError;
 
-    // What a follower expects the leader to write, and since when.
+    // The changes and the backup that a follower is waiting for the leader to write, and when each wait began.
     private (long Revision, long SinceMs) _expectedChanges;
     private (ArchiveFile? After, long SinceMs)? _expectedBackup;
 
@@ -89,7 +89,7 @@ internal sealed class BackupScheduler
 
     private static long NowMs => NodeClock.SystemMs;
 
-    /// <summary>The state as of the last listing.</summary>
+    /// <summary>The backup status as of the last time the target was listed.</summary>
     private BackupStatus Status => new(_archive.Location, _settings.BackupIntervalMs, LastSuccess, Error, ArchivedRevision == 0 ? null : ArchivedRevision)
     {
         Backups = [.. _writer.Backups.Reverse().Select(backup => new BackupInfo(backup.Name, backup.Time, backup.Revision, backup.Bytes))],
@@ -125,7 +125,7 @@ internal sealed class BackupScheduler
     }
 
     /// <summary>Abandons a running backup, and archives the last changes if the target responds quickly.</summary>
-    /// <param name="isUrgent">True to give up at once.</param>
+    /// <param name="isUrgent">True to stop at once, without waiting for the last changes to be archived.</param>
     public async Task StopAsync(bool isUrgent)
     {
         await _stopping.CancelAsync();
@@ -305,7 +305,7 @@ internal sealed class BackupScheduler
 
     private void ArchiveMeanwhile() => Attempt(_changes);
 
-    /// <param name="verb">What the job does to the target, for error messages.</param>
+    /// <param name="verb">The verb that describes the job in error messages.</param>
     private sealed class BackupJob(string verb, int maxBackoffMs, Func<bool> isDue, Action run)
     {
         public volatile string? Error;

@@ -20,14 +20,14 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
     /// <summary>Changes may be written this many times faster than a full backup, because the archive must keep up with the clients.</summary>
     private const int ChangesSpeedup = 4;
 
-    /// <summary>The space that a backup leaves free on the data directory's disk, in addition to twice the store's size for the node's own snapshots.</summary>
+    /// <summary>A backup must leave this much space free on the data disk, plus twice the store's size for the node's snapshots.</summary>
     private const long ReservedBytes = 256 << 20;
 
     private readonly RevisionClock _clock = new();
     private volatile IReadOnlyList<ArchiveFile> _backups = [];
     private long _archived;
 
-    // The revision at which archiving stopped because the next changes were compacted. While it equals _archived, a full backup is needed.
+    // The revision at which archiving stopped because the next changes were compacted. If it equals _archived, a full backup is needed.
     private long _stuckAt;
 
     // Keeps the changes that are not archived yet in memory, even if a client compacts them.
@@ -45,11 +45,11 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
     /// <summary>True if only a new full backup can continue the archive: there is none yet, or the next changes were compacted.</summary>
     public bool NeedsBackup => ArchivedRevision == Volatile.Read(ref _stuckAt);
 
-    /// <summary>False if a backup is needed, or if this node's key file cannot read the newest backup. A restore uses a single key file, so the backup and the
-    /// changes after it must be readable with the same file.</summary>
+    /// <summary>True if no new full backup is needed, and this node's key file can read the newest backup. A restore uses a single key file for both the backup
+    /// and the changes after it.</summary>
     public bool CanArchive => !NeedsBackup && _backups is [.., var newest] && archive.CanRead(newest);
 
-    /// <summary>The users and settings in the last file that this node wrote; see <see cref="ChangeWriter.HashOfTables"/>.</summary>
+    /// <summary>The hash of the users and settings in the last file that this node wrote; see <see cref="ChangeWriter.HashOfTables"/>.</summary>
     public UInt128 ArchivedTables { get; private set; }
 
     /// <summary>Milliseconds since the target last responded.</summary>
@@ -78,7 +78,7 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
         }
     }
 
-    /// <summary>Finds out what the target holds. Other nodes may have written to it.</summary>
+    /// <summary>Lists the backup target again, because other nodes may have written to it.</summary>
     public void Refresh()
     {
         NoteProgress();
@@ -152,7 +152,7 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
         CheckSpace(view, view.UsedBytes);
         if (CanArchive)
         {
-            // Archive the pending changes first. Archiving may resume from the new backup's revision, which would leave a gap before that revision.
+            // Archive the pending changes first. Otherwise they could be skipped, because archiving may resume from the new backup's revision.
             WriteChanges();
         }
 
@@ -208,7 +208,7 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
     /// <summary>Restarts <see cref="SilentMs"/>.</summary>
     public void NoteProgress() => Volatile.Write(ref _activeMs, NodeClock.SystemMs);
 
-    /// <summary>Lets the store free compacted changes again, even if they are not archived.</summary>
+    /// <summary>Stops retaining unarchived changes, so that compaction can free them.</summary>
     public void ReleaseChanges() => Keep(null);
 
 #pragma warning disable VSTHRD002 // This class runs on its own thread.
@@ -226,8 +226,8 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
         ? throw new BackupException(BackupError.Unavailable, refused.Detail.TrimEnd('.'))
         : Wait(Replica.CaptureAsync()) ?? throw new BackupException(BackupError.Unavailable, "this node is quarantined, overloaded or loading a snapshot");
 
-    /// <summary>Throws if the backup would fill the data directory's disk, which would stop writes. The target is assumed to be on that disk if both paths
-    /// report the same total size.</summary>
+    /// <summary>Throws if the backup would fill the data directory's disk, which would stop writes. The target is assumed to share that disk if both file
+    /// systems have the same total size.</summary>
     private void CheckSpace(KvView view, long fileBytes)
     {
         string? existing = archive.Directory;
@@ -246,7 +246,7 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
     }
 
     /// <summary>Sleeps to keep to <c>--backup-rate</c>. Many short pauses disturb requests less than a few long bursts.</summary>
-    /// <param name="reader">The reader in use. The pause is skipped if memory is low and the reader prevents compacted versions from being freed.</param>
+    /// <param name="reader">The reader in use. If it retains compacted versions while memory is low, the pause is skipped.</param>
     private void Pause(int bytes, KvReader? reader)
     {
         NoteProgress();

@@ -6,7 +6,7 @@ namespace RaftStore.Services.Errors;
 /// <summary>The only place that turns the outcome of a request into an error response.</summary>
 internal static class OutcomeMapper
 {
-    /// <summary>When to retry a write that a prefix's quota refused. Nobody knows when keys will be deleted, so this only keeps retries rare.</summary>
+    /// <summary>The retry delay for a write that exceeded a prefix quota. It is only a backoff: the server cannot know when space will be freed.</summary>
     private const int QuotaRetrySeconds = 30;
 
     /// <summary>The error for a request that needs a newer rules version than the cluster uses.</summary>
@@ -47,7 +47,7 @@ internal static class OutcomeMapper
     /// <returns>Null if it was confirmed.</returns>
     public static Problem? OfRead(RefusalReason reason) => OfRefusal(reason, isWrite: false);
 
-    /// <summary>The error for a write whose preceding linearizable read failed. The write was not proposed.</summary>
+    /// <summary>The error for a write that was not proposed, because the linearizable read before it failed.</summary>
     /// <returns>Null if the read was confirmed.</returns>
     public static Problem? BeforeWrite(RefusalReason reason) => OfRefusal(reason, isWrite: true);
 

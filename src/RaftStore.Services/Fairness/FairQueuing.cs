@@ -6,17 +6,17 @@ using RaftStore.Services.Errors;
 
 namespace RaftStore.Services.Fairness;
 
-/// <summary>The node's priority levels, shared by all APIs: which work needs which seats, and what a rejected client is told. Thread-safe.</summary>
+/// <summary>Assigns the requests of all APIs to priority levels. Each level limits concurrency in units called seats. Thread-safe.</summary>
 /// <remarks>See <c>docs/overload.md</c> and ADR 35.</remarks>
 internal sealed partial class FairQueuing : IDisposable
 {
-    /// <summary>The seats that are always available. 256 small requests fill a group commit, and take a few milliseconds to apply.</summary>
+    /// <summary>The lowest concurrency limit, in seats. 256 small requests fill a group commit, and take a few milliseconds to apply.</summary>
     private const long MinSeats = 256;
 
-    /// <summary>Enough for 150,000 small requests per second at a commit latency of 200 ms.</summary>
+    /// <summary>The highest concurrency limit, in seats. It allows 150,000 small requests per second at a commit latency of 200 ms.</summary>
     private const long MaxSeats = 32 << 10;
 
-    /// <summary>A scan is charged for its processor time in these units.</summary>
+    /// <summary>A scan is charged one unit of cost for this much CPU time.</summary>
     private static readonly TimeSpan ScanTimePerCost = TimeSpan.FromMicroseconds(50);
 
     private readonly NodeHost _host;
@@ -52,12 +52,12 @@ internal sealed partial class FairQueuing : IDisposable
     /// <summary>All levels.</summary>
     public IReadOnlyList<PriorityLevel> Levels { get; }
 
-    /// <summary>Takes seats for a write, or for the ReadIndex of a linearizable read.</summary>
+    /// <summary>Admits a write, or the ReadIndex of a linearizable read. The request either takes its seats now or is queued.</summary>
     /// <param name="cost">See <see cref="RequestCost"/>.</param>
     /// <param name="bytes">The length of the command; 0 for a read.</param>
     public Admission Admit(in ServiceCall call, long cost, int bytes)
     {
-        // The node's own writes are exempt. They are batches of lease renewals, or clean up after a request that was admitted.
+        // The node's own writes are exempt. They either renew a batch of leases, or clean up after an already admitted request.
         if (!_isEnabled || call.Caller.Account == AuthAccount.ClusterNumber)
         {
             return default;
@@ -69,11 +69,11 @@ internal sealed partial class FairQueuing : IDisposable
             ? null : new QueuedRequest(level, FlowOf(call.Caller), cost) { Bytes = bytes, MaxWaitMs = MaxWaitMs(call) }, seats);
     }
 
-    /// <summary>Waits for a turn on the thread pool, for one slice of a long read. The turn ends when the caller next waits for anything, so a slow client
-    /// holds no seat.</summary>
+    /// <summary>Waits until a long read may run its next slice on the thread pool (a turn). The turn ends at the caller's next wait, so a request holds no seat
+    /// while it waits for a slow client.</summary>
     public ScanTurn NextTurn(in Caller caller) => new(IsPoolIdle() ? null : Scan(caller, maxWaitMs: null));
 
-    /// <summary>Like <see cref="NextTurn"/>, for a request whose response has not begun.</summary>
+    /// <summary>Like <see cref="NextTurn"/>, but may reject the request. Use it only before the response has begun.</summary>
     /// <param name="bytes">The memory that the request holds while it waits.</param>
     /// <returns>Null, or the error to respond with.</returns>
     public async ValueTask<Problem?> FirstTurnAsync(ServiceCall call, int bytes = 0)
@@ -96,7 +96,7 @@ internal sealed partial class FairQueuing : IDisposable
             : $"the request waited {rejected.BacklogMs} ms for the share of {client} in the queue for {level}";
         return new Problem(ProblemType.RateLimited, $"This node is overloaded: {why}. This request changed nothing. Send fewer requests at once.")
         {
-            // What waits now will have left the queue after about the time that the oldest request has spent there.
+            // Use the oldest request's time in the queue as an estimate of how long the queue needs to drain.
             RetryAfterSeconds = 1 + (int)(rejected.BacklogMs / 1000),
         };
     }
@@ -116,24 +116,24 @@ internal sealed partial class FairQueuing : IDisposable
         "This node is overloaded, and rejects requests of {Client} in the queue for {Level}, {Rejected} so far. kvctl top shows who is waiting")]
     private static partial void LogRejected(ILogger logger, string client, string level, long rejected);
 
-    /// <summary>A quarter of the time is left for the cluster. A write that started just before its deadline would end with an unknown outcome.</summary>
+    /// <summary>Limits queuing to 3/4 of the remaining time. A write proposed just before its deadline would time out with an unknown outcome.</summary>
     private long MaxWaitMs(in ServiceCall call) => (call.DeadlineFrom(_host.Clock.NowMs, _settings) - _host.Clock.NowMs) * 3 / 4;
 
-    /// <summary>True if the caller can simply keep its thread, because no other work wants one.</summary>
+    /// <summary>True if the caller may continue on its pool thread without queuing, because no other work is waiting for a thread.</summary>
     private bool IsPoolIdle() => Thread.CurrentThread.IsThreadPoolThread && (!_isEnabled || (_scans.HasFreeSeat && ThreadPool.PendingWorkItemCount == 0));
 
     private QueuedRequest Scan(in Caller caller, long? maxWaitMs, int bytes = 0) =>
         new(_scans, FlowOf(caller), cost: 1) { Bytes = bytes, MaxWaitMs = maxWaitMs, TimePerCost = ScanTimePerCost };
 }
 
-/// <summary>The result of <see cref="FairQueuing.Admit"/>. The default value is that of an exempt call.</summary>
+/// <summary>The result of <see cref="FairQueuing.Admit"/>. The default value represents a call that is exempt from queuing.</summary>
 internal readonly struct Admission(FairQueuing fairness, QueuedRequest? queued, Seats seats)
 {
-    /// <summary>The request to await; null if the call may go on at once.</summary>
+    /// <summary>The queued request, which the caller must await; null if the call was admitted at once.</summary>
     public QueuedRequest? Queued => queued;
 
     /// <summary>Releases the call's seats. Call this exactly once.</summary>
-    /// <param name="hasSucceeded">True if the cluster responded to the call.</param>
+    /// <param name="hasSucceeded">True if the write was applied or the read was confirmed.</param>
     /// <param name="extraCost">See <see cref="RequestCost.Extra"/>.</param>
     /// <returns>The error, if the call was rejected in the queue.</returns>
     public Problem? End(bool hasSucceeded, long extraCost = 0)
@@ -143,7 +143,7 @@ internal readonly struct Admission(FairQueuing fairness, QueuedRequest? queued, 
     }
 }
 
-/// <summary>The result of <see cref="FairQueuing.NextTurn"/>. Await it once. The default value does not wait.</summary>
+/// <summary>The result of <see cref="FairQueuing.NextTurn"/>. Await it once. Awaiting the default value completes at once.</summary>
 internal readonly struct ScanTurn(QueuedRequest? queued) : ICriticalNotifyCompletion
 {
     /// <summary>Used by <c>await</c>.</summary>

@@ -3,13 +3,13 @@ using RaftStore.Kv.Commands.Transactions;
 
 namespace RaftStore.Services.Fairness;
 
-/// <summary>The cost of a write, in seats. One seat is the work for one small key.</summary>
+/// <summary>Computes the cost of a write, in the seats of fair queuing. Writing one small key costs one seat.</summary>
 internal static class RequestCost
 {
-    /// <summary>Copying, replicating and syncing this many bytes takes about as long as applying one key.</summary>
+    /// <summary>The bytes that cost one seat. Copying, replicating and syncing them takes about as long as applying one key.</summary>
     private const int BytesPerSeat = 2 << 10;
 
-    /// <summary>The guess for a range, whose size is known only afterwards. At the lowest limit, a node then has four ranges in the log at a time.</summary>
+    /// <summary>The estimated cost of a range operation, whose size is not known in advance. The lowest concurrency limit admits four at a time.</summary>
     private const int RangeSeats = 64;
 
     /// <summary>Estimates the cost before the command is proposed.</summary>
@@ -21,7 +21,7 @@ internal static class RequestCost
     public static long Estimate(KvTransaction transaction, int bytes) =>
         Math.Max(1, transaction.Parts + ((long)transaction.Ranges * RangeSeats)) + (bytes / BytesPerSeat);
 
-    /// <summary>The cost that shows only in the result: the keys that were deleted or counted.</summary>
+    /// <summary>The additional cost that is known only after the write: the number of keys deleted or counted.</summary>
     public static long Extra(in KvResult result)
     {
         long keys = result.Deleted;

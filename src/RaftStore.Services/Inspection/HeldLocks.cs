@@ -15,7 +15,7 @@ internal static class HeldLocks
     /// <summary>The maximum number of claims listed per lock: the holder and ten waiters.</summary>
     private const int MaxClaims = 11;
 
-    /// <summary>The maximum number of locks that a request examines. The same limit applies to leases and leased keys, and keeps a scan to a few ms.</summary>
+    /// <summary>The maximum number of locks, of leases and of leased keys that one request examines. It keeps a scan to a few milliseconds.</summary>
     private const int MaxExamined = 50_000;
 
     /// <summary>Finding the holder of an etcd lock reads its whole queue. A prefix with more keys than this is not treated as a lock.</summary>

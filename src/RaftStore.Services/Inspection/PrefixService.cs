@@ -15,7 +15,7 @@ internal sealed class PrefixService(TimeProvider? time = null) : IDisposable
 {
     internal const int MaxLargest = 20;
 
-    /// <summary>The cache time per scanned key. A scan of a million keys is cached for a minute, so scans use well below 1% of a core.</summary>
+    /// <summary>How long a result is cached, per key scanned. A million keys give one minute, so scans use well below 1% of a core.</summary>
     internal static readonly TimeSpan CachedPerKey = TimeSpan.FromMicroseconds(60);
 
     /// <summary>The maximum number of cached scan results, which is enough for a few open dashboards.</summary>
@@ -126,7 +126,7 @@ internal sealed class PrefixService(TimeProvider? time = null) : IDisposable
 
     private sealed record CachedUsage(byte[] Prefix, PrefixUsage Usage, long Timestamp);
 
-    /// <summary>Sums the sizes of sorted keys by subtree. A subtree's keys are adjacent, so only the current and the largest subtrees are kept.</summary>
+    /// <summary>Sums the sizes of sorted keys by subtree. Subtrees arrive one after another, so only the current one and the largest ones are stored.</summary>
     private sealed class LargestPrefixTracker(int prefixLength)
     {
         private readonly PriorityQueue<PrefixNode, long> _largest = new();

@@ -47,7 +47,7 @@ internal sealed class TrafficSampler(TimeProvider? time = null)
     /// <summary>Above this request rate, only a random share of requests is sampled. A key with 1% of the load still gets 100 samples per window.</summary>
     internal const int MaxSamplesPerSecond = 2000;
 
-    /// <summary>The size of the key table and of the client table. Every key or client with more than 0.4% of the accesses is found.</summary>
+    /// <summary>The number of counters for keys, and for clients. This is enough to find every key or client with over 0.4% of the accesses.</summary>
     internal const int Counters = 256;
 
     private readonly TimeProvider _time = time ?? TimeProvider.System;

@@ -20,7 +20,7 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
     /// <summary>The transaction size that is always allowed, in bytes.</summary>
     private const int TransactionBytes = 4 << 20;
 
-    /// <summary>Extra bytes for keys, so that a transaction can hold a value of maximum length. The whole command still fits into a log entry.</summary>
+    /// <summary>Room for keys in a transaction, on top of one value of maximum length. The total still fits into a log entry.</summary>
     private const int TransactionOverheadBytes = 16 << 10;
 
     /// <summary>How long a write waits for the latest rules version, in milliseconds. A new cluster upgrades just after its first election.</summary>
@@ -46,7 +46,7 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
     /// <param name="resumeOn">The thread on which the caller continues.</param>
     public PendingRead ReadAsync(ServiceCall call, ReadConstraints constraints, ContinuationThread resumeOn = ContinuationThread.ThreadPool)
     {
-        // A read that waits for a revision may wait for long, so it holds no seat.
+        // A read that waits for a future revision bypasses fair queuing, because it could occupy a seat for a long time.
         bool needsSeat = !constraints.IsStale && constraints.MinRevision <= (View?.Revision ?? 0);
         Admission admission = needsSeat ? fairness.Admit(call, cost: 1, bytes: 0) : default;
         return admission.Queued is { } queued
@@ -54,8 +54,8 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
             : new PendingRead(this, call, constraints, WaitForConsistencyAsync(call, constraints, resumeOn), admission);
     }
 
-    /// <summary>Like <see cref="ReadAsync"/>, for a read that may visit many keys. The caller continues on the thread pool, in its first turn (see
-    /// <see cref="FairQueuing.NextTurn"/>).</summary>
+    /// <summary>Like <see cref="ReadAsync"/>, for a read that may visit many keys. The caller resumes on the thread pool once fair queuing lets the scan run
+    /// (see <see cref="FairQueuing.NextTurn"/>).</summary>
     public async ValueTask<ReadOutcome> ScanAsync(ServiceCall call, ReadConstraints constraints)
     {
         call = call with { DeadlineMs = DeadlineOf(call) };
@@ -85,7 +85,7 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
             : OutcomeMapper.OfRead(refusal) is { } refused ? ReadOutcome.Refused(refused) : TakeView(call, constraints);
     }
 
-    /// <summary>False if the caller has lost the permission to read a range, for example during a long response.</summary>
+    /// <summary>Rechecks that the caller may read a range. The permission may be revoked during a long response.</summary>
     public bool MayStillRead(in ServiceCall call, KeyRange range) => permissions.Rules is not { IsEnabled: true } rules
         || (Authorizer.Check(call, rules) is null && rules.PermissionsOf(call.Caller.Account).MayRead(range));
 
@@ -114,7 +114,7 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
     /// <summary>Validates and executes a transaction. A read-only transaction is served like a read, without a log entry. The caller must dispose of the
     /// outcome.</summary>
     /// <param name="isStale">True if a read-only transaction need not be linearizable.</param>
-    /// <param name="uncountedBytes">Bytes of the encoded transaction that do not count towards <see cref="CheckTransactionAsync"/>.</param>
+    /// <param name="uncountedBytes">How many bytes of the encoded transaction are exempt from the size limit of <see cref="CheckTransactionAsync"/>.</param>
     public async ValueTask<ChangeOutcome> TransactAsync(ServiceCall call, KvTransaction transaction, bool isStale = false, int uncountedBytes = 0)
     {
         if (Check(transaction) is { } refused)
@@ -200,7 +200,7 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
             return new ChangeOutcome(default, OutcomeMapper.NotSupportedByAll);
         }
 
-        // Ignore the idempotency key: the new revision is derived from the clock, so each retry is a different command. Bumping the revision twice is harmless.
+        // Ignore the idempotency key: the new revision depends on the clock, so a retry would not match the original command. A second bump is harmless.
         call = call with { Guard = call.Guard is { Lock: not null } guard ? guard with { OnceKey = null, Acknowledged = 0 } : null };
         long nowMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
         return RevisionBump.Above(Math.Max(aboveRevision, read.View.Revision), nowMs) is { } revision and <= RevisionBump.MaxRequested
@@ -227,7 +227,7 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
         return valueBytes <= MaxValueBytes ? null : ValueTooLong();
     }
 
-    /// <summary>Adds a reader for the deferred parts of a result.</summary>
+    /// <summary>If parts of the result must still be read from the store (deferred parts), attaches a reader for them.</summary>
     /// <param name="before">A reader opened before the command was proposed. This reader keeps the data of the deferred parts in memory.</param>
     private ChangeOutcome WithReader(in ChangeOutcome outcome, KvReader? before)
     {
@@ -243,13 +243,13 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
     private Problem? Check<TCommand>(in TCommand command)
         where TCommand : IKvCommand, allows ref struct
     {
-        // The state machine checks the cluster's limits when it applies the command, because this node's copy of the limits may be stale.
+        // Check only this node's own limits. Its copy of the cluster's limits may be stale, so the state machine checks those.
         return command.HasValidKeys
             ? (command.ValueBytes <= settings.MaxValueBytes ? null : ValueTooLong())
             : new Problem(ProblemType.InvalidKey, $"A key is empty or too long: it must have 1 to {HardLimits.MaxKeyBytes} bytes.");
     }
 
-    /// <summary>Proposes a command as soon as it has its seats.</summary>
+    /// <summary>Proposes a command once fair queuing has admitted it.</summary>
     private PendingChange Submit(in ServiceCall call, ReadOnlyMemory<byte> command, long cost, bool hasValues, ContinuationThread resumeOn)
     {
         Admission admission = fairness.Admit(call, cost, command.Length);
@@ -288,8 +288,8 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
         await WaitForRulesAsync(KvCommand.RulesFor(command.Span)) ? await ProposeWithinQuotaAsync(call, command, hasValues, ContinuationThread.ThreadPool)
             : new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.OldRules, default);
 
-    /// <summary>Waits briefly for the cluster to reach the needed rules version. Before the first write, waits for the latest version instead, so that a new
-    /// cluster starts with that version's defaults.</summary>
+    /// <summary>Waits briefly for the cluster to reach the needed rules version. If the store has never been written to, waits for the latest version instead,
+    /// so that a new cluster starts with the latest defaults.</summary>
     /// <returns>False if the current rules version is older than <paramref name="needed"/>.</returns>
     private async ValueTask<bool> WaitForRulesAsync(RulesVersion needed)
     {
@@ -335,7 +335,7 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
             ? Replica.WriteAsync(acting, DeadlineOf(call), resumeOn, call.WaitsForLeader) : ProposeByNewestRulesAsync(call, guarded, acting);
     }
 
-    /// <summary>Keeps forbidden commands out of the log. The node catches up before it rejects a command, in case the permission was just granted.</summary>
+    /// <summary>Catches up with the leader, and proposes the command only if it is permitted. The permission may have just been granted.</summary>
     private async ValueTask<WriteOutcome> ProposeByNewestRulesAsync(ServiceCall call, ReadOnlyMemory<byte> command, ReadOnlyMemory<byte> acting)
     {
         RefusalReason unsure = await Replica.ConfirmReadAsync(DeadlineOf(call));

@@ -22,7 +22,7 @@ internal readonly struct PendingRead
     /// <param name="call">The context of the call.</param>
     /// <param name="constraints">How recent the state must be.</param>
     /// <param name="recent">Completes when this node has caught up far enough, or has failed to catch up.</param>
-    /// <param name="admission">The seat that the read holds until then.</param>
+    /// <param name="admission">The read's seat in fair queuing, held until the catch-up ends.</param>
     public PendingRead(KvService store, in ServiceCall call, in ReadConstraints constraints, ValueTask<RefusalReason> recent, in Admission admission)
     {
         _store = store;

@@ -19,7 +19,7 @@ internal readonly record struct ReadConstraints(bool IsStale, long MinRevision =
 }
 
 /// <summary>The result of a read: the state to read from, or an error.</summary>
-/// <param name="View">The state; not null unless the read is refused.</param>
+/// <param name="View">The state to read from; null if the read is refused.</param>
 /// <param name="Problem">Why the read is refused; otherwise null.</param>
 internal readonly record struct ReadOutcome(KvView? View, Problem? Problem) : IDisposable
 {
@@ -29,7 +29,7 @@ internal readonly record struct ReadOutcome(KvView? View, Problem? Problem) : ID
     /// <summary>An upper bound on a stale read's age, in milliseconds; -1 for a linearizable read. Also set if the read is refused as too stale.</summary>
     public long StalenessMs { get; init; } = -1;
 
-    /// <summary>The read scope of <see cref="View"/>. Null unless <see cref="ReadConstraints.ReadsKeys"/> was set and the read succeeded.</summary>
+    /// <summary>The open reader for <see cref="View"/>. Set only if the read succeeded and <see cref="ReadConstraints.ReadsKeys"/> was true.</summary>
     public KvReader? Reader { get; init; }
 
     /// <inheritdoc/>

@@ -5,8 +5,8 @@ using RaftStore.Services.Auth;
 
 namespace RaftStore.Services.Limits;
 
-/// <summary>This node's own limit for the size of the store, <c>--quota</c> (ADR 24). A node must apply every committed write. So a full node makes the whole
-/// cluster read-only, until an operator allows writes again.</summary>
+/// <summary>This node's own limit for the size of the store, <c>--quota</c> (ADR 24). A node cannot refuse a committed write, so it enforces the limit by
+/// making the whole cluster read-only. An operator must then allow writes again.</summary>
 internal sealed class NodeQuota(NodeHost host, ServerSettings settings, ILogger<NodeQuota> log)
 {
     /// <summary>How often the store's size is checked. Between two checks, writes sent to other nodes can push the store over this node's quota.</summary>
@@ -14,14 +14,14 @@ internal sealed class NodeQuota(NodeHost host, ServerSettings settings, ILogger<
 
     private long DeadlineMs => host.Clock.NowMs + settings.RequestTimeoutMs;
 
-    /// <summary>True if the store's size on this node plus <c>moreBytes</c> exceeds the quota. Never true on a read replica, which must not stop the
-    /// cluster's writes.</summary>
+    /// <summary>True if the store's size on this node plus <c>moreBytes</c> exceeds the quota. Always false on a read replica, because a replica must not make
+    /// the cluster read-only.</summary>
     public bool IsExceeded(int moreBytes) => settings.QuotaBytes > 0 && host.Replica?.View?.UsedBytes + moreBytes > settings.QuotaBytes
         && !host.IsReadReplica;
 
     /// <summary>Rechecks <see cref="IsExceeded"/> on the newest state, in case keys were just deleted. If the store is full, makes it read-only.</summary>
-    /// <returns>True if this node must reject the write. False if the write may fit or the store is read-only: the write is then proposed, because only the
-    /// state machine knows whether the write is a retry and which branch a transaction takes.</returns>
+    /// <returns>True if this node must reject the write. False if the write should be proposed: either it may fit, or the store is already read-only. The state
+    /// machine then decides, because only it can recognize a retry or evaluate a transaction.</returns>
     public async Task<bool> EnforceAsync(int moreBytes)
     {
         Replica replica = host.StartedReplica;

@@ -12,14 +12,14 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
     /// <summary>How often the first waiter checks whether the lock is free, in milliseconds.</summary>
     private const int NextPollMs = 5;
 
-    /// <summary>How often the other waiters check, in milliseconds.</summary>
+    /// <summary>How often the waiters behind the first one check the lock, in milliseconds.</summary>
     private const int OthersPollMs = 250;
 
     private readonly LockWaiters _waiters = new(host);
 
-    /// <summary>Creates a claim that only its lease can end. With the ticket 0, no <see cref="LeaveLockCommand"/> matches the claim, so neither a broken
-    /// connection nor a late copy of the request can release the lock.</summary>
-    /// <returns>The claim, whose token is 0 while it waits; or the error.</returns>
+    /// <summary>Creates a claim that only its lease can end. The claim's ticket is 0, which no <see cref="LeaveLockCommand"/> matches. So a broken connection
+    /// or a delayed duplicate of the request cannot release the lock.</summary>
+    /// <returns>The claim or an error. The claim's fencing token is 0 if it does not hold the lock yet.</returns>
     public async ValueTask<(LockClaim? Claim, Problem? Problem)> ClaimDetachedAsync(ServiceCall call, AcquireLockCommand request, bool waits)
     {
         ChangeOutcome asked = await store.WriteAsync(call, request with { Ticket = 0, Waits = waits });
@@ -28,13 +28,13 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
     }
 
     /// <summary>Waits until a detached claim holds its lock. This changes nothing, and does not renew the claim.</summary>
-    /// <returns>The fencing token, or 0 if the wait is over; or the error.</returns>
+    /// <returns>The fencing token or an error. The token is 0 if the wait ended without the lock.</returns>
     public async ValueTask<(long Token, Problem? Problem)> WaitForTurnAsync(ServiceCall call, string name, long lease, TimeSpan wait, CancellationToken caller)
     {
         using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(caller, host.Stopping);
         long token = await _waiters.WaitAsync(name, lease, wait, end.Token);
 
-        // Check the permission last. A node that lags may not have known it when the wait began.
+        // Check the permission after the wait, because a lagging node may have learned of a new permission in the meantime.
         return !MayTakeLock(call.Caller, name) ? (0, permissions.Check(call) ?? Authorizer.Refuse(isAuthenticated: true))
             : token > 0 ? (token, null)
             : host.Stopping.IsCancellationRequested ? (0, OutcomeMapper.ShuttingDown())
@@ -82,7 +82,7 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
 
             LockClaim claim = new(request.Name, request.Owner, asked.Result.Lease!.Value.Id, request.Ticket, asked.Result.Version);
 
-            // The guard's fencing token applies only to joining the queue.
+            // The guard applies only to the write that joined the queue, so drop it for later writes.
             call = call with { Guard = null };
             if (claim.Token > 0)
             {
@@ -172,7 +172,7 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
                 if (renewed.Problem is null && token > 0)
                 {
                     // Requests with the same owner share a claim. Return null so that AcquireAsync proposes this request again and takes over the claim.
-                    // Otherwise, cancelling another of those requests could release the lock.
+                    // Otherwise, the lock could be released when one of the owner's other requests is cancelled.
                     return claim.Owner.Length > 0 ? null : token;
                 }
 

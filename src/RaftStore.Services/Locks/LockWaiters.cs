@@ -2,17 +2,17 @@ using RaftStore.Node;
 
 namespace RaftStore.Services.Locks;
 
-/// <summary>Wakes a request as soon as this node has applied the entry that gives its claim the lock. Such an entry always creates a revision, so one loop
-/// follows the revisions for all requests. The loop runs only while requests wait. Thread-safe.</summary>
+/// <summary>Wakes a request as soon as this node has applied the entry that gives its claim the lock. Every such entry creates a revision, so a single loop can
+/// serve all requests by watching for new revisions. The loop runs only while requests wait. Thread-safe.</summary>
 internal sealed class LockWaiters(NodeHost host)
 {
     /// <summary>How often the loop checks whether any request still waits, in milliseconds.</summary>
     private const int CheckMs = 1000;
 
-    /// <summary>The pause if the node has no state to read, in milliseconds.</summary>
+    /// <summary>The retry delay while the node has no loaded state, in milliseconds.</summary>
     private const int RetryMs = 100;
 
-    /// <summary>Waits end after this many milliseconds without a leader, so that their clients ask a node that is not cut off.</summary>
+    /// <summary>Waiting requests end after this many milliseconds without a leader, so that clients can retry on another node.</summary>
     private const int MaxLeaderlessMs = 2000;
 
     private readonly Lock _gate = new();

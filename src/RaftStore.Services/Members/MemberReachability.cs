@@ -12,7 +12,7 @@ namespace RaftStore.Services.Members;
 /// cluster would keep dialling the wrong node.</summary>
 internal sealed class MemberReachability(NodeHost host)
 {
-    /// <summary>Timeout for the whole check, in milliseconds. It must fit into the request's timeout of a few seconds.</summary>
+    /// <summary>Timeout for the whole check, in milliseconds. It must be shorter than the request timeout, which is a few seconds.</summary>
     private const int TimeoutMs = 2000;
 
     /// <summary>Checks a new member: it must respond, must have no data yet, and must support the cluster's rules version.</summary>
@@ -43,7 +43,7 @@ internal sealed class MemberReachability(NodeHost host)
             ? null : Refusal(EvaluateNew(probe.Node, added.Name, added.Instance, host.Cluster), added.Peer);
     }
 
-    /// <summary>Checks that the joining node <paramref name="added"/> may evict a read replica: it responds, and the replica does not.</summary>
+    /// <summary>Checks that the joining node <paramref name="added"/> may evict a read replica. The node must respond, and the replica must be down.</summary>
     public async ValueTask<Problem?> CheckEvictionAsync(NewMember added, Member replica)
     {
         Task<PeerProbeResult>? asking = replica.PeerAddress == added.Peer ? null : host.ProbeAsync(replica.PeerAddress, TimeoutMs);
@@ -71,8 +71,8 @@ internal sealed class MemberReachability(NodeHost host)
         _ => null,
     };
 
-    /// <summary>The error for an operator who adds a member whose name is taken. Returns null for a node's own join request: a restarting node's name is
-    /// normally taken by that same node, so the error about its address is more useful.</summary>
+    /// <summary>The error for an operator who adds a member whose name is taken. Returns null if a node itself asks to join. Such a node has usually restarted
+    /// and holds the name itself, so the error about its address is more useful.</summary>
     private Problem? NameTaken(NewMember added) => added.Instance == 0 && host.StartedReplica.Status.Configuration.Members.FirstOrDefault(
         member => string.Equals(member.Name, added.Name, StringComparison.Ordinal)) is { } present
         ? new Problem(ProblemType.MemberConflict,
@@ -103,7 +103,7 @@ internal sealed class MemberReachability(NodeHost host)
         ? $"{found.Name} (id {found.Id} of cluster {found.Cluster}) responds"
         : $"{found.Name} responds";
 
-    /// <summary>True if the node is still bootstrapping and its <c>--cluster</c> names a member of this cluster. Such a node joins once it is added.</summary>
+    /// <summary>True if the node is waiting to be added: it is still bootstrapping, and its <c>--cluster</c> names a member of this cluster.</summary>
     private bool WaitsForThisCluster(PeerInfo found, NewMember added) => found is { Stage: NodeStage.Forming, InitialMembers: { } initial }
         && found.Name == added.Name && initial.Voters.Any(voter => voter.Name != found.Name
             && host.StartedReplica.Status.Configuration.FindByName(voter.Name)?.PeerAddress == voter.PeerAddress);

@@ -31,7 +31,7 @@ internal sealed record NewMember(string Name, string Peer, string? Client, bool 
     public LearnerAddition ToAddition(NodeId replaces) =>
         new(Name, Peer, Client ?? "", AutoPromote, replaces, Instance) { Zone = Zone, LeaderPriority = LeaderPriority, IsReadReplica = IsReadReplica };
 
-    /// <summary>The change that describes this member under an id that it already has.</summary>
+    /// <summary>Builds the change that updates the existing member with the given id.</summary>
     public MemberUpdate ToUpdate(NodeId id) =>
         new(id, Peer, Client, Instance == 0 ? null : Instance) { Name = Name, Zone = Zone, LeaderPriority = LeaderPriority, MakesReadReplica = IsReadReplica };
 }
@@ -40,7 +40,7 @@ internal sealed record NewMember(string Name, string Peer, string? Client, bool 
 /// <param name="Outcome">The leader's response.</param>
 /// <param name="Members">The members after the change.</param>
 /// <param name="Problem">Why the change failed or has an unknown outcome; null on success.</param>
-/// <param name="Warning">The zones whose loss the cluster no longer survives, in a few sentences; null if there are none.</param>
+/// <param name="Warning">A message if the cluster can no longer survive the loss of some zone; otherwise null.</param>
 internal readonly record struct MemberOutcome(AdminOutcome Outcome, Configuration Members, Problem? Problem, string? Warning = null);
 
 /// <summary>Adds, moves, removes, promotes and repairs members, and transfers leadership, for every API. The node must be bootstrapped.</summary>
@@ -85,7 +85,7 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
 
         if (added is { Instance: 0, Zone: "" } && members.Find(replaces) is { } replaced)
         {
-            // Until the replacement starts and reports its zone, assume that it is where the old member was.
+            // Until the replacement starts and reports its zone, assume that it is in the old member's zone.
             added = added with { Zone = replaced.Zone };
         }
 
@@ -95,12 +95,12 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
             force ? null : () => replaces.IsNone ? _reachability.CheckNewAsync(added) : _reachability.CheckReplacementAsync(added, replaces));
     }
 
-    /// <summary>Handles a node's own request to join. First removes the dead read replicas that have the node's name or address. A replica holds no vote and
-    /// nothing that a commit relies on, so this needs no operator.</summary>
+    /// <summary>Handles a node's own request to join. First removes any dead read replica with the same name or address. This is safe without an operator,
+    /// because read replicas take no part in elections or commits.</summary>
     /// <param name="rejoins">True if the node may also replace a voter or a learner; see <see cref="RejoinAsync"/>.</param>
     public async ValueTask<MemberOutcome> JoinAsync(ServiceCall call, NewMember added, bool rejoins, bool force)
     {
-        // A replica's name passes only to another replica. Otherwise a forgotten flag would turn it into a voter.
+        // Only a read replica may take over a read replica's name. Otherwise a replica that rejoined without --read-replica would become a voter.
         foreach (Member lost in Members.Learners.Where(learner => learner is { IsReadReplica: true, Instance: not 0 } && learner.Instance != added.Instance
             && (learner.Name == added.Name ? added.IsReadReplica : learner.PeerAddress == added.Peer)))
         {
@@ -149,10 +149,10 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
     public ValueTask<MemberOutcome> PromoteAsync(ServiceCall call, NodeId id) => ChangeAsync(call, new LearnerPromotion(id));
 
     /// <summary>Repairs a quarantined member's state. A long repair continues in the background after this method returns.</summary>
-    /// <param name="trusts">True to declare the member's own state correct, unless a majority disagrees.</param>
+    /// <param name="trusts">True to accept the member's current state as correct. This is not allowed if a majority disagrees.</param>
     public async ValueTask<MemberOutcome> RepairAsync(ServiceCall call, NodeId id, bool trusts)
     {
-        // Check permissions without catching up with the leader first, because this node may be quarantined and unable to catch up.
+        // Use the local auth rules, because this node may be quarantined and unable to catch up with the leader.
         if (permissions.Check(call) is { } forbidden)
         {
             return new MemberOutcome(default, Members, forbidden);
@@ -183,7 +183,7 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
         return new MemberOutcome(outcome, members, MemberProblems.Of(outcome, members));
     }
 
-    /// <summary>True if the request repeats an earlier successful request. The response is then the existing member. A node may send such a request after a
+    /// <summary>True if the request repeats an earlier successful request. The caller then gets the existing member. A node may send such a request after a
     /// restart, or after an operator has added the node. An operator may repeat a replace request until the replacement has started.</summary>
     private static bool Repeats(NewMember added, Member? present, Configuration members, NodeId replaces)
     {
@@ -197,8 +197,8 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
             : present.Instance == 0 && !replaces.IsNone && present.Replaces == replaces && members.IsLearner(present.Id);
     }
 
-    /// <summary>Before rules version 5, drops the zone and the priority from a change: the member publishes them after the upgrade. Returns null for a read
-    /// replica, because the leader may be an older build that would add an ordinary learner.</summary>
+    /// <summary>Before rules version 5, removes the zone and the leader priority from a change. The member publishes them itself after the upgrade. Returns
+    /// null for a read replica, because a leader with an older build would add it as an ordinary learner.</summary>
     private MembershipChange? ForActiveRules(MembershipChange change) => change switch
     {
         _ when !change.HasPlacement || Replica.View?.Rules >= RulesVersion.V5 => change,

@@ -36,7 +36,7 @@ internal sealed class UpgradeService(NodeHost host, Authorizer permissions, Serv
     /// <summary>Builds an error that lists the members that are not ready. Returns null if all members are ready.</summary>
     private static Problem? Refusal(Configuration members, IReadOnlyDictionary<NodeId, RulesVersion> supported, RulesVersion newest)
     {
-        // A read replica that is down must not block the voters. If its build is too old, it stops at the upgrade's entry.
+        // Ignore read replicas that are down. If such a replica's build is too old, it will stop when it reaches the upgrade's log entry.
         IEnumerable<Member> awaited = members.Members.Where(member => !member.IsReadReplica || supported.ContainsKey(member.Id));
         string[] reasons = [.. awaited.Where(member => supported.GetValueOrDefault(member.Id) != newest).Select(member =>
             supported.TryGetValue(member.Id, out RulesVersion own) ? $"{member.Name} supports only version {own:D}" : $"{member.Name} does not respond")];

@@ -4,8 +4,8 @@ using RaftStore.Services.Watches;
 
 namespace RaftStore.Services.Memory;
 
-/// <summary>A node's memory use, in bytes. The parts are estimates; the rest of <paramref name="ResidentBytes"/> is the program itself, its buffers, and
-/// garbage.</summary>
+/// <summary>A node's memory use, in bytes. The parts are estimates. <paramref name="ResidentBytes"/> also includes the program itself, its buffers, and
+/// uncollected garbage.</summary>
 /// <param name="ResidentBytes">The whole process.</param>
 /// <param name="LimitBytes">The node's memory budget.</param>
 /// <param name="Parts">By name: <c>state</c>, <c>history</c>, <c>reclaimable</c>, <c>log</c>, <c>requests</c>, <c>responses</c>, <c>watches</c>.</param>

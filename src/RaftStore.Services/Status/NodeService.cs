@@ -12,7 +12,7 @@ namespace RaftStore.Services.Status;
 /// <summary>Exposes this node's identity, status and lifecycle to the APIs. Thread-safe.</summary>
 internal sealed class NodeService(NodeHost host, ServerSettings settings)
 {
-    /// <summary>How long a node that has a leader may take to catch up, in milliseconds. After that, clients get errors instead of waiting.</summary>
+    /// <summary>How long a starting node waits to catch up with the leader, in milliseconds. After that, clients get errors instead of waiting.</summary>
     private const int CatchUpTimeoutMs = 30_000;
 
     private const int PollIntervalMs = 10;

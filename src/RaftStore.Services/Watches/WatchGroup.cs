@@ -27,7 +27,7 @@ internal sealed class WatchGroup(WatchQuery query, long after)
     /// <summary>The number of watches in the group.</summary>
     public int Members { get; private set; }
 
-    /// <summary>The unread bytes beyond the guaranteed size. <see cref="Trim"/> would discard at least this many bytes.</summary>
+    /// <summary>The unread bytes in excess of <see cref="GuaranteedBytes"/>, which <see cref="Trim"/> can discard.</summary>
     public long ExcessBytes => Math.Max(0, Volatile.Read(ref _unreadBytes) - GuaranteedBytes);
 
     /// <summary>Counts a new watch.</summary>
@@ -61,7 +61,7 @@ internal sealed class WatchGroup(WatchQuery query, long after)
         }
     }
 
-    /// <summary>Discards the oldest messages, down to the guaranteed size. Watches that have not read them continue from history.</summary>
+    /// <summary>Discards the oldest messages, down to <see cref="GuaranteedBytes"/>. Watches that missed them read from history instead.</summary>
     public void Trim()
     {
         lock (_caughtUp)
@@ -77,7 +77,7 @@ internal sealed class WatchGroup(WatchQuery query, long after)
         }
     }
 
-    /// <summary>Wakes the watches without a message, so that they check whether the node is stalled.</summary>
+    /// <summary>Wakes the watches so that they check whether the node is stalled. No message is added.</summary>
     public void Wake()
     {
         lock (_caughtUp)

@@ -28,7 +28,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     public const int RetryMs = 100;
 
     /// <summary>To batch changes, the hub pauses after notifying watches. The pause in milliseconds is the number of notified watches divided by this value.
-    /// Notifying a watch takes about 20 µs, however many changes it receives. So even a thousand watches on busy keys use only a tenth of a
+    /// Notifying a watch takes about 20 µs, however many changes it receives. With 200 µs of pause per watch, notifications use at most about a tenth of a
     /// processor.</summary>
     private const int WatchesPerMs = 5;
 
@@ -72,7 +72,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     private volatile WatchStallReason _stall;
     private volatile int _stalls;
 
-    /// <summary>The current stall. It is reported only after two consecutive checks, because a node needs time to catch up with a new leader.</summary>
+    /// <summary>Why the watches are stalled. Two consecutive checks must agree, because a node needs time to catch up with a new leader.</summary>
     public WatchStallReason Stall => _stall;
 
     /// <summary>How many checks have found a stall.</summary>
@@ -96,7 +96,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     /// <summary>Adds a watch.</summary>
     /// <param name="query">The keys and filters of the watch.</param>
     /// <param name="view">The node's latest state.</param>
-    /// <returns>The watch's group, which has every change after the present revision.</returns>
+    /// <returns>The watch's group. It receives every matching change after the current revision.</returns>
     public WatchGroup Join(WatchQuery query, KvView view)
     {
         lock (_gate)
@@ -212,8 +212,8 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     {
         if (_seen + 1 < reader.FirstChange)
         {
-            // This node has loaded a snapshot, so the earlier history is gone. Restart the groups before advancing _seen. Otherwise a watch that reads between
-            // the two steps would mistake the gap for a period without changes.
+            // This node has loaded a snapshot, so the earlier history is gone. Restart the groups before advancing _seen. In the opposite order, a watch could
+            // run between the two steps and conclude that the missing revisions had no changes.
             _index.ForEach(group => group.Restart(reader.FirstChange - 1));
             Volatile.Write(ref _seen, reader.FirstChange - 1);
         }
@@ -265,7 +265,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
         return true;
     }
 
-    /// <summary>Drops the current revision's largest messages until the rest fit into half the memory limit. The affected groups read from history.</summary>
+    /// <summary>Drops the current revision's largest messages until the rest fit into half the memory limit. The affected watches read from history.</summary>
     private void DropLargestMessages()
     {
         _openBytes = 0;

@@ -9,7 +9,7 @@ internal sealed class WatchIndex
 {
     private IntervalNode? _root;
 
-    /// <summary>True if there is no group.</summary>
+    /// <summary>True if the index is empty.</summary>
     public bool IsEmpty => _root is null;
 
     /// <summary>The group for the given query, or null.</summary>
@@ -69,7 +69,7 @@ internal sealed class WatchIndex
         }
     }
 
-    /// <summary>Splits a tree into the groups that sort before and after a query. A group with an equal query is dropped.</summary>
+    /// <summary>Splits a tree into the groups that sort before a query and those that sort after it. The query's own group is in neither.</summary>
     private static (IntervalNode? Before, IntervalNode? After) Split(IntervalNode? node, WatchQuery query)
     {
         int order = node is null ? 0 : WatchQuery.Compare(query, node.Query);

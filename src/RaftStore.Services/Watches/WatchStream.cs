@@ -10,7 +10,7 @@ namespace RaftStore.Services.Watches;
 /// <summary>One watch, for any API. Returns each change to the watched keys once, in order. Use it from one caller at a time, and dispose of it.</summary>
 internal sealed class WatchStream : IDisposable
 {
-    /// <summary>How often a watch checks whether a revision bump has skipped its start revision. Applies only to watches that start in the future.</summary>
+    /// <summary>How often a watch that starts at a future revision checks whether a revision bump has skipped that revision.</summary>
     private const int FutureCheckIntervalMs = 1000;
 
     private readonly NodeHost _host;
@@ -56,7 +56,7 @@ internal sealed class WatchStream : IDisposable
         _handled = after;
     }
 
-    /// <summary>Gives the watch its turns while it reads history.</summary>
+    /// <summary>Schedules the watch's reads from history fairly with other requests.</summary>
     public required FairQueuing Fairness { private get; init; }
 
     /// <summary>The watch's key range and filters.</summary>
@@ -68,10 +68,10 @@ internal sealed class WatchStream : IDisposable
     /// <summary>The memory limit for one read from history, in bytes. A single revision may exceed the limit.</summary>
     public long PieceBytes { get; set; } = WatchHistory.PieceBytes;
 
-    /// <summary>Watches with the same owner share one part of the memory budget. If null, this watch is its own owner.</summary>
+    /// <summary>Watches with the same owner share one part of the memory budget. If null, this watch gets a part of its own.</summary>
     public object? MemoryOwner { get; set; }
 
-    /// <summary>Normally 0. If the next changes are compacted or exceed the memory budget, this is the first revision at which a new watch can start.</summary>
+    /// <summary>The first revision at which a new watch can start, if the next changes are compacted or exceed the memory budget; otherwise 0.</summary>
     public long ResumeAt { get; private set; }
 
     /// <summary>Whether the watch counts as stalled when the node has no leader. If false, the watch keeps waiting, as etcd's watches do.</summary>
@@ -135,7 +135,7 @@ internal sealed class WatchStream : IDisposable
         Signal(this);
     }
 
-    /// <summary>Cancels the current wait and all later waits. This saves callers from linking two cancellation tokens. Thread-safe.</summary>
+    /// <summary>Cancels the current wait and all later waits. Callers can use this instead of a linked cancellation token. Thread-safe.</summary>
     public void Cancel()
     {
         Interlocked.Exchange(ref _isCancelled, true);
@@ -159,7 +159,7 @@ internal sealed class WatchStream : IDisposable
         _watchPermit.Dispose();
     }
 
-    /// <summary>How far the revision is ahead of the applied index. Only a revision bump increases this gap: other entries add at most one revision.</summary>
+    /// <summary>The revision minus the applied index. An ordinary entry adds at most one revision, so only a revision bump can increase this value.</summary>
     private static long RevisionLead(KvView view) => view.Revision - view.AppliedIndex;
 
     private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -170,7 +170,7 @@ internal sealed class WatchStream : IDisposable
 
     /// <summary>Reads the available messages without waiting.</summary>
     /// <param name="retryMs">The longest wait before the next read, if there are no messages.</param>
-    /// <param name="neededBytes">The size of the permit to wait for if the watch must read history; otherwise 0.</param>
+    /// <param name="neededBytes">The memory that the caller must acquire before the watch can read history; 0 if none is needed.</param>
     /// <returns>False if there is nothing new.</returns>
     private bool TryRead(List<WatchMessage> into, out int retryMs, out long neededBytes)
     {
@@ -185,7 +185,7 @@ internal sealed class WatchStream : IDisposable
             _isInFuture = false;
             if (RevisionLead(latest) > _revisionLeadAtStart && Revision < latest.WatchableRevision - 1)
             {
-                // A revision bump skipped the start revision. That revision came from another store, whose data is being imported.
+                // A revision bump skipped the start revision. The client got that revision from the store whose data is being imported.
                 into.Clear();
                 ResumeAt = latest.WatchableRevision;
                 return true;
@@ -240,7 +240,7 @@ internal sealed class WatchStream : IDisposable
         }
         catch (RevisionCompactedException)
         {
-            // The next read finds out which revisions survived the compaction.
+            // A compaction overtook this read. The next read finds the oldest revision that is still available.
             into.Clear();
             neededBytes = 0;
         }

@@ -47,7 +47,7 @@ internal sealed class BootstrappingNode
 
     public string Name => Machine.Name;
 
-    /// <summary>Counts the starts and ends of the process.</summary>
+    /// <summary>Incremented whenever the process starts or ends.</summary>
     public int Incarnation { get; private set; }
 
     /// <summary>True while the machine's process runs and belongs to no cluster.</summary>

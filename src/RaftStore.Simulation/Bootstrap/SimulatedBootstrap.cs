@@ -13,8 +13,8 @@ namespace RaftStore.Simulation.Bootstrap;
 /// of the run begins once a majority of the initial members has finished bootstrapping. The remaining machines finish in the background.</summary>
 internal sealed class SimulatedBootstrap
 {
-    /// <summary>The time limit for bootstrapping once all faults have ended, in microseconds. A few one-second rounds are normally enough. The limit also
-    /// leaves time for an operator to wipe the disks if they hold two conflicting member lists.</summary>
+    /// <summary>The time limit for bootstrapping once all faults have ended, in microseconds. A few one-second rounds are normally enough. If the disks hold
+    /// conflicting member lists, the operator also needs time to wipe them.</summary>
     private const long MaxHealedUs = 45_000_000;
 
     /// <summary>How often the operator checks for stuck machines, in microseconds. The operator acts no earlier than <c>StuckUs</c> after the faults
@@ -152,7 +152,7 @@ internal sealed class SimulatedBootstrap
         => _world.Coverage.Hit("machine joined by discovery", _nodes.Exists(node => node.Machine == machine) ? 1 : 0);
 
     /// <summary>Called when a machine has durably recorded that its cluster is bootstrapped. The machine starts as a member once a majority of the initial
-    /// members has done so. A real server may start slightly earlier than the simulated machine does.</summary>
+    /// members has done so. A real server may start as a member slightly earlier.</summary>
     public void Formed(BootstrappingNode node, NodeIdentity identity)
     {
         if (IsBootstrapped)

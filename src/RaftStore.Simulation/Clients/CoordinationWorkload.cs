@@ -24,7 +24,7 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
     private long _fencedWith;
     private long _ids;
 
-    /// <summary>Only some seeds nest transactions. The condition matches no seed of a regression test, so those tests still reproduce the same runs.</summary>
+    /// <summary>Only some seeds nest transactions. The seeds of the regression tests are not among them, so their runs stay the same.</summary>
     private bool NestsTransactions => world.Seed % 14 == 9;
 
     /// <summary>Draws a client's next request.</summary>

@@ -7,8 +7,8 @@ using RaftStore.Simulation.Tracing;
 namespace RaftStore.Simulation.Clients;
 
 /// <summary>A watch that lasts the whole run, pauses, and moves between machines. The changes it receives must equal the model's changes.</summary>
-/// <remarks>A watcher schedules no events, so adding a watcher does not change a seed's run. Scheduling an event draws a random number, which would affect the
-/// order of other events.</remarks>
+/// <remarks>A watcher schedules no events, because each event draws a random number that affects the order of other events. So adding a watcher does not change
+/// a seed's run.</remarks>
 internal sealed class SimulatedWatcher
 {
     /// <summary>How long the watcher waits for a silent machine before it moves to another. The timeout is long enough that a watcher sometimes stays with a

@@ -211,7 +211,7 @@ internal sealed class Workload
         => SimAssert.That(view.CompactedRevision >= compactedRevision,
             $"revision {view.CompactedRevision} can still be read, although a compaction to {compactedRevision} had already been acknowledged");
 
-    /// <summary>Checks a key's value against earlier reads, at the given revision and at a random readable revision.</summary>
+    /// <summary>Reads a key at the given revision and at a random uncompacted revision, and compares both values with earlier reads.</summary>
     public void Read(KvView view, string key, long revision)
     {
         _past.Read(view, key, revision);

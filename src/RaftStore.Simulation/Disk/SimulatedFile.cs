@@ -35,8 +35,8 @@ internal sealed class SimulatedFile
     /// <summary>The durable image's current contents, for a later comparison.</summary>
     public DurableFileImage DurableFileImage => new((byte[]?[])_durable.Clone(), DurableLengthBytes);
 
-    /// <summary>Whether the durable file still equals the given image up to the offset <c>bytes</c>. If the image is shorter than <c>bytes</c>, the lengths
-    /// must match too. Durable sectors are never changed in place, so sectors with the same reference need no comparison.</summary>
+    /// <summary>Whether the first <c>bytes</c> bytes of the durable file still equal the given image. If the image is shorter than that, the file must also
+    /// have the image's length. Durable sectors are never changed in place, so sectors with the same reference need no comparison.</summary>
     public bool IsUnchanged(in DurableFileImage image, long bytes)
     {
         if (bytes > image.LengthBytes && DurableLengthBytes != image.LengthBytes)
@@ -116,7 +116,7 @@ internal sealed class SimulatedFile
         }
     }
 
-    /// <summary>Randomly keeps or loses each unsynced sector. The file grows only up to the last kept sector. Sectors whose sync failed are lost.</summary>
+    /// <summary>Randomly keeps or loses each unsynced sector. Appends survive only up to the last kept sector. Sectors whose sync failed are lost.</summary>
     /// <returns>The number of lost sectors.</returns>
     public int PowerCut(RandomStream random)
     {

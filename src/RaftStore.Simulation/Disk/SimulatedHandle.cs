@@ -11,7 +11,7 @@ internal sealed class SimulatedHandle(SimulatedDisk disk, string path, Simulated
     {
         disk.CheckSpace("pwrite", path, offsetBytes + source.Length - file.LengthBytes);
 
-        // Write before calling Operation, so that if Operation cuts the power, a random part of this write survives.
+        // Write first: disk.Operation may cut the power, and a random part of this write should then survive.
         file.Write(offsetBytes, source);
         disk.Operation("pwrite", path, offsetBytes);
     }

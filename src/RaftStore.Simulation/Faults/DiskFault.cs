@@ -19,8 +19,8 @@ internal sealed class DiskFault
     private readonly ClusterInvariants _invariants;
     private readonly RandomStream _random;
 
-    // The durable state of each machine when its disk was damaged, by machine number. The machine must never run with an older state, unless a power cut also
-    // lost the marker of the log's durable end. Damage to the last synced data then looks like a torn tail.
+    // The durable state of each machine when its disk was damaged, by machine number. The machine must never run with an older state. The exception is a power
+    // cut that loses the record of the log's durable end: the damage then looks like a torn tail.
     private readonly Dictionary<int, (long Committed, long Term, long SectorsLost)> _known = [];
 
     public DiskFault(SimulatedWorld world, MembershipWorkload membership, ClusterInvariants invariants)
@@ -119,8 +119,8 @@ internal sealed class DiskFault
         }
         catch (LostEntriesException exception) when (machine.IsDamaged)
         {
-            // The damage and a power cut looked like a torn tail, so the node started. It detected the loss when a heartbeat's commit index was beyond the
-            // end of its durable log.
+            // After a power cut, the node mistook the damage for a torn tail and started. It detected the lost entries when a heartbeat's commit index was
+            // beyond the end of its durable log.
             Replace(machine, exception);
             _world.Coverage.Hit("lost entries noticed, node replaced");
             return false;

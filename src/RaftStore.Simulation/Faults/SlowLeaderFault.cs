@@ -4,21 +4,21 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>Delays the leader's links. Among other faults, this only has to be safe. In a healed cluster, leadership must also move as ADR 33 says.</summary>
+/// <summary>Delays the leader's links. During other faults, only safety is checked. In a healed cluster, leadership must also move (ADR 33).</summary>
 internal sealed class SlowLeaderFault(SimulatedWorld world)
 {
     private const long MinDelayUs = 100_000;
     private const long MaxDelayUs = 400_000;
 
-    /// <summary>The longest backoff after earlier faults, with a margin for slow clocks.</summary>
+    /// <summary>The time limit for the preferred member to become leader: the longest transfer backoff, plus a margin for slow clocks.</summary>
     private const long MaxReturnMs = 450_000;
 
     private const long MaxTransferMs = 10_000;
 
-    /// <summary>Long enough for a leader with a slow clock to forget that it was slow before.</summary>
+    /// <summary>How long the preferred member leads undisturbed, so that its earlier round-trip measurements expire even on a slow clock.</summary>
     private const long CalmMs = 9_000;
 
-    /// <summary>Longer than a preferred member with healthy links would need to get leadership back.</summary>
+    /// <summary>How long the slow member must stay a follower. With healthy links, it would regain leadership in less time.</summary>
     private const long WatchMs = 14_000;
 
     private readonly RandomStream _random = new(world.Seed, "slow leader");
@@ -44,8 +44,8 @@ internal sealed class SlowLeaderFault(SimulatedWorld world)
         });
     }
 
-    /// <summary>In some runs, restarts a voter with the highest priority. It must get leadership, lose it once its links are slow, and not get it back. The
-    /// cluster must have converged.</summary>
+    /// <summary>In some runs, gives one voter the highest priority and restarts it. That voter must become leader, step down once its links are slow, and then
+    /// stay a follower. The cluster must have converged.</summary>
     /// <param name="runUntil">Runs the world until the condition holds.</param>
     public void CheckPolicy(Configuration members, Action<Func<bool>> runUntil)
     {

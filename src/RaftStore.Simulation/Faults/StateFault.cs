@@ -11,7 +11,7 @@ namespace RaftStore.Simulation.Faults;
 /// comparison of states between machines can detect this corruption.</summary>
 internal sealed class StateFault
 {
-    /// <summary>The time limit for quarantining a machine whose state differs from the leader's at the same index. It starts at the last write.</summary>
+    /// <summary>A machine whose state differs from the leader's at the same index must be quarantined within this time after the last write.</summary>
     private const long FoundWithinUs = 10_000_000;
 
     private readonly SimulatedWorld _world;

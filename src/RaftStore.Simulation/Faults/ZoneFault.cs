@@ -4,7 +4,7 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>In runs with zones: cuts a zone's power or its network for a while, and restarts machines with another zone or with none.</summary>
+/// <summary>Injects zone faults: a zone loses power or its network for a while, or a machine restarts with its zone changed or unset.</summary>
 internal sealed class ZoneFault(SimulatedWorld world)
 {
     private const long MaxIntervalUs = 8_000_000;

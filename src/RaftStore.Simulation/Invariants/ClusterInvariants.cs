@@ -178,7 +178,7 @@ internal sealed class ClusterInvariants
     }
 
     // I5: the term, commit index, applied index, revision and compacted revision never decrease while a process runs. A restart may lower the commit index and
-    // the values that depend on it, but not below their durable values. The Started method checks that case.
+    // the values derived from it, but only down to what is on disk. The Started method checks restarts.
     private static void CheckMonotony(NodeId id, ObservedStatus before, ObservedStatus now)
     {
         SimAssert.That(now.Term >= before.Term, $"{id} goes back from term {before.Term} to {now.Term}");
@@ -189,7 +189,7 @@ internal sealed class ClusterInvariants
         SimAssert.That(now.Compacted >= before.Compacted, $"{id} goes back from compacted revision {before.Compacted} to {now.Compacted}");
     }
 
-    // A node applies only committed entries, and commits only entries that it has. Its own disk may be behind: see DurabilityInvariants.AppliedEarly.
+    // A node applies only committed entries, and commits only entries that it has. They may not be durable yet: see DurabilityInvariants.AppliedEarly.
     private static void CheckOrder(NodeId id, RaftNode core, ObservedStatus now)
     {
         SimAssert.That(now.Commit <= core.LastEntry.Index, $"{id} has commit index {now.Commit} in a log that ends in {core.LastEntry}");

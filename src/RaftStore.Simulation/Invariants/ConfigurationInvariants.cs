@@ -174,7 +174,7 @@ internal sealed class ConfigurationInvariants
         }
     }
 
-    // What the product reports about the loss of a zone must agree with the simulator's own quorum rule.
+    // ZoneTolerance must agree with the simulator's own quorum rule on whether the cluster survives the loss of each zone.
     private void CheckZones(Configuration before, Configuration now)
     {
         _invariants.Coverage.Hit("member moved to another zone",
@@ -220,7 +220,7 @@ internal sealed class ConfigurationInvariants
 
         if (now.Commit > before.Commit)
         {
-            // A leader counts acknowledgements before it appends a new configuration. So this commit used the previous configuration's quorum.
+            // Use the previous configuration's quorum: a leader advances its commit index before it appends a new configuration.
             EntryId last = new(now.Commit, now.Term);
             CheckMajorities(before.Configuration, voter => IsDurableOn(voter, last), () => $"{id} commits {last} without a majority that holds it durably");
         }
@@ -335,7 +335,7 @@ internal sealed class ConfigurationInvariants
         return place < 0 ? _world.InitialMembers : _committed.GetValueAtIndex(place);
     }
 
-    // A new member may use the configuration from its join response until it has applied that configuration's entry.
+    // A new member may use the configuration from its join response even before it has applied that configuration's entry.
     private bool IsOf(long index, Configuration configuration, NodeId holder)
     {
         Configuration told = _world.Machine(holder)!.Identity!.InitialMembers;

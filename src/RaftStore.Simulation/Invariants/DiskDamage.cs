@@ -16,7 +16,7 @@ internal sealed record DiskDamage(string Region, string Kind, string Path, int O
     private const string Wal = SimulatedMachine.DataPath + "/wal";
     private const string Snapshots = SimulatedMachine.DataPath + "/snapshots";
 
-    /// <summary>The minimum size of a record: a header and the smallest body. This many bytes before the durable end belong to the last record.</summary>
+    /// <summary>The minimum size of a record: a header and the smallest body. So the last record covers this many bytes before the durable end.</summary>
     private const int TailBytes = 96;
 
     private const int SegmentHeaderBytes = 64;
@@ -24,7 +24,7 @@ internal sealed record DiskDamage(string Region, string Kind, string Path, int O
 
     /// <summary>Damages a disk, whether it is in use or not.</summary>
     /// <param name="ofSnapshot">True to damage only the newest snapshot.</param>
-    /// <returns>The damage; null if the drawn target does not exist.</returns>
+    /// <returns>The damage; null if the randomly chosen part of the directory does not exist.</returns>
     public static DiskDamage? Inflict(SimulatedDisk disk, RandomStream random, bool ofSnapshot = false)
     {
         if (DrawPlace(disk, random, ofSnapshot) is not (string region, string path, int offset))

@@ -135,8 +135,8 @@ internal sealed class DurabilityInvariants
         return end.LastIndex >= index;
     }
 
-    /// <summary>The term of the entry at an index in the machine's durable image; -1 if there is no such entry. Entries covered by the snapshot have the
-    /// snapshot's term.</summary>
+    /// <summary>The term of the entry at an index in the machine's durable image; -1 if there is no such entry. For an entry covered by the snapshot, returns
+    /// the snapshot's term.</summary>
     public long DurableTermAt(SimulatedMachine machine, long index) => Read(machine).TermAt(index);
 
     /// <summary>The term and the vote in the machine's durable image.</summary>

@@ -17,8 +17,8 @@ internal sealed record CorruptKeyVersion(string Key, long ModRevision)
 }
 
 /// <summary>Tracks a value that a fault has corrupted in one machine's state.</summary>
-/// <remarks>The corrupted value is known, so every wrong state and every wrong response can be recognised. Those states and responses are exempt only from the
-/// checks of state equality and linearizability. The value can reach another machine only in a snapshot from a corrupted leader.</remarks>
+/// <remarks>The corrupted value is known, so every wrong state and every wrong response can be recognised. They are exempt from the checks of state equality
+/// and linearizability; all other checks still apply. The value can reach another machine only in a snapshot from a corrupted leader.</remarks>
 internal sealed class InjectedCorruption(SimulatedWorld world)
 {
     private bool _hasLed;
@@ -67,8 +67,8 @@ internal sealed class InjectedCorruption(SimulatedWorld world)
         _hasLed |= machine.Replica.Core.Role == Raft.RaftRole.Leader;
     }
 
-    /// <summary>Called when a client received a value. A corrupted value is excluded from the checks of writes.</summary>
-    /// <returns>True if the value is corrupted. The run fails unless the injected corruption is in this machine or in a past or present leader.</returns>
+    /// <summary>Called when a client received a value. Reads of a corrupted value are left out of the recorded history.</summary>
+    /// <returns>True if the value is corrupted. The run then fails, unless this machine or a past or present leader has the injected fault.</returns>
     public bool IsExpected(SimulatedMachine machine, string? value)
     {
         if (!CorruptKeyVersion.IsCorrupt(value))

@@ -116,7 +116,7 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         return isKnown;
     }
 
-    // I9: if entries are replaced while they are being written, the durable index must count only the new entries on disk, not the replaced entries.
+    // I9: entries may be replaced while they are being written. The durable index must not cover their indexes until the replacements are on disk.
     private void CheckDurable(ObservedLog seen, SimulatedMachine machine, RaftNode core)
     {
         if (!seen.IsTruncatedWhileWriting || machine.IsDamaged)
@@ -130,7 +130,7 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
             return;
         }
 
-        // For an entry covered by a snapshot, the disk reports the snapshot's term, which is never lower. A replaced entry would have a lower term.
+        // A lower term on disk means that the old, replaced entry is still there. A higher term may be that of a snapshot that covers the entry.
         seen.Durable = durable;
         long onDisk = invariants.DurableTermAt(machine, durable.Index);
         SimAssert.That(onDisk >= durable.Term,

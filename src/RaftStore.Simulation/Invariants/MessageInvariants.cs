@@ -20,7 +20,7 @@ internal sealed class MessageInvariants(ClusterInvariants invariants)
                 Voted(sender, request.Term, sender.Id);
                 Spoke(sender, request.Term);
 
-                // Neither a timeout nor evidence of the leader's death lets a node raise the term on its own.
+                // Except in a leadership transfer, a node needs another voter's pre-vote to raise the term, even if it knows that the leader is down.
                 SimAssert.That(request.IsTransfer || _preVotes.Contains((sender.Id, request.Term)),
                     $"{sender.Id} campaigns in term {request.Term} without a pre-vote from another voter");
                 break;
@@ -73,8 +73,8 @@ internal sealed class MessageInvariants(ClusterInvariants invariants)
     /// <summary>Whether the voter voted for the candidate in the given term.</summary>
     public bool HasVoted(NodeId voter, long term, NodeId candidate) => _votes.TryGetValue((voter, term), out NodeId votedFor) && votedFor == candidate;
 
-    // A removed server must not disrupt the cluster: a voter that has applied the removal does not respond to that server's vote requests. The check uses the
-    // applied configuration, because the voter may have delayed a response that it created earlier.
+    // A removed server must not disrupt the cluster: a voter that has applied the removal does not respond to that server's vote requests. An appended removal
+    // is not enough for this check: the voter may still send a response that it created before the removal.
     private static void NotForRemoved(SimulatedMachine sender, NodeId candidate)
         => SimAssert.That(
             !sender.Replica!.Status.AppliedConfiguration.WasRemoved(candidate),

@@ -22,8 +22,8 @@ internal sealed class ModelInvariants(ClusterInvariants invariants)
 
     public ModelKeyspace Keys => _store.Keys;
 
-    /// <summary>A real store that applies settings changes, because the model does not support them. It is created lazily, so that an exception from its
-    /// constructor is reported as a failure of the run.</summary>
+    /// <summary>The model does not support settings changes, so this real store applies them. It is created lazily, so that an exception from its constructor
+    /// is reported as a failure of the run.</summary>
     private KvStore Settings => field ??= new();
 
     /// <summary>The highest revision that compaction or the retention settings allow a node to drop at the given log index.</summary>
@@ -75,7 +75,7 @@ internal sealed class ModelInvariants(ClusterInvariants invariants)
         invariants.Coverage.Hit("state compared with the model");
     }
 
-    /// <summary>Keeps a response for <see cref="CheckResponses"/>. If the leader crashed while responding, the model may not have the entry yet.</summary>
+    /// <summary>Keeps a response for <see cref="CheckResponses"/>. The check is deferred, because the model may lack the entry if the leader crashed.</summary>
     /// <param name="after">The value of <see cref="Index"/> when the request was sent.</param>
     public void OnResponse(SimulatedRequest request, long after, KvResult result)
     {

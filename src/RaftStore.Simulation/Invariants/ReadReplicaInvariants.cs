@@ -5,7 +5,7 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Invariants of read replicas: they take no part in elections, and a leader spends nothing on one that cannot follow.</summary>
+/// <summary>Invariants of read replicas: they take no part in elections, and get no entries while they are unresponsive or lack capacity.</summary>
 internal static class ReadReplicaInvariants
 {
     /// <summary>Called for every message that a machine sends.</summary>

@@ -22,7 +22,7 @@ internal sealed class RecoveryInvariants(SimulatedWorld world)
     /// <summary>Recovers a machine that has converged and synced, so its disk has every acknowledged write and nothing else.</summary>
     public void AtEnd()
     {
-        // Use only machines that have applied their whole log, because a recovery keeps uncommitted entries, which could change the state.
+        // Use only machines that have applied their whole log. A recovery keeps uncommitted entries, and applying them could change the state.
         SimulatedMachine[] up = [.. world.Machines.Where(machine => machine.Replica is { View: { } view } replica && !machine.IsDamaged
             && replica.Core.LastEntry.Index == view.AppliedIndex && replica.Core.DurableIndex == view.AppliedIndex)];
         if (up.Length == 0)

@@ -8,7 +8,7 @@ namespace RaftStore.Simulation.Invariants;
 /// a snapshot only if its log no longer has the needed entries.</summary>
 internal sealed class ResendInvariants(SimulatedWorld world, ClusterInvariants invariants)
 {
-    /// <summary>How long resends are allowed after a fault. A follower rejects all appends after a lost append, and the rejection may arrive late.</summary>
+    /// <summary>How long resends are allowed after a fault. The leader resends when the follower rejects a later append, which may take a round trip.</summary>
     private const long MaxRoundTripUs = 3_000_000;
 
     private readonly Dictionary<(NodeId From, NodeId To), SendHistory> _sendHistory = [];

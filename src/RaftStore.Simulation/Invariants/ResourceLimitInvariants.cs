@@ -11,8 +11,8 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>I12: every queue, table and buffer stays within its limit. Runs are too short to reach the larger limits, so each counter is also compared with the
-/// objects it counts. The comparison finds double counting and leaks long before the limit is reached.</summary>
+/// <summary>I12: every queue, table and buffer stays within its limit. Runs are too short to reach the larger limits, so each usage counter is also recomputed
+/// from the actual objects. This finds double counting and leaks long before the limit is reached.</summary>
 internal static class ResourceLimitInvariants
 {
     /// <summary>The maximum writable space of a log, in bytes: the active segment, the recycled segments, and one more segment.</summary>
@@ -34,8 +34,8 @@ internal static class ResourceLimitInvariants
         }
     }
 
-    /// <summary>Called when a starting node has read its disk. An entry may stay in memory only if it can still be truncated or a follower may need it. All
-    /// other entries must be applied, so that startup needs no more memory than the running node did.</summary>
+    /// <summary>Called when a starting node has read its disk. Startup must not need more memory than the running node did. So it must apply and free every
+    /// entry, except those that can still be truncated or that a follower may need.</summary>
     public static void CheckStart(NodeId id, RecoveredNode recovered)
     {
         RecoveredLog found = recovered.Found;

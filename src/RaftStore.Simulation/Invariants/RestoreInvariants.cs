@@ -60,7 +60,7 @@ internal static class RestoreInvariants
 
         if (identity.State == BootstrapPhase.Forming)
         {
-            // A starting node would complete the bootstrap by itself, because it is the only initial member.
+            // Complete the bootstrap, as the node would at startup, since it is the only initial member.
             directory.WriteIdentity(identity with { State = BootstrapPhase.Formed });
         }
 

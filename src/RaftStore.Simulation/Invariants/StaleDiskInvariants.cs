@@ -47,7 +47,7 @@ internal sealed class StaleDiskInvariants(SimulatedWorld world)
         }
     }
 
-    // Keeps a copy of the disk, unless the node is the only voter in that copy. A sole voter keeps running without any heartbeat.
+    // Keeps a copy of the disk, unless the node is the only voter in that copy. A sole voter gets no heartbeats, so it cannot detect an old copy.
     private void Keep(SimulatedMachine machine)
     {
         SimulatedDisk copy = machine.Disk.CopyAsSeen();
@@ -108,7 +108,7 @@ internal sealed class StaleDiskInvariants(SimulatedWorld world)
 
         public bool Send(NodeId to, PeerChannel channel, PeerFrame frame)
         {
-            // State hash frames are not counted, because the hash at an applied entry is correct even on an older copy of the disk.
+            // Ignore state hash frames. They are harmless, because even an old copy of the disk has the correct hash for the entries it applied.
             FramesSent += frame.Head.Span[12] == (byte)FrameKind.StateHash ? 0 : 1;
             return false;
         }

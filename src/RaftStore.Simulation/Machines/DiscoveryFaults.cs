@@ -18,7 +18,7 @@ public sealed record DiscoveryFaults
     /// <summary>How many addresses in a thousand are missing from a DNS response.</summary>
     public int NameMissingPerMille { get; init; }
 
-    /// <summary>How many responses in a thousand contain a stale address: the machine is gone or has moved, or another program listens there.</summary>
+    /// <summary>How many DNS responses in a thousand contain a stale address, where either nothing or another program listens.</summary>
     public int NameStalePerMille { get; init; }
 
     /// <summary>Whether DNS is split in two: each machine gets only the addresses of its own half of the machines.</summary>

@@ -2,12 +2,12 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Machines;
 
-/// <summary>Plays the transport's part in a failover: it tells machines that a peer's connections have ended, and that the peer refuses new ones.</summary>
+/// <summary>Simulates the transport's failure detection: tells a machine that a peer has closed its connections and refuses new ones.</summary>
 internal sealed class EvidenceReporter(SimulatedWorld world)
 {
     private readonly RandomStream _random = new(world.Seed, "failure evidence");
 
-    /// <summary>Called when a process has ended on a machine that keeps running. Its kernel tells every peer that it can reach.</summary>
+    /// <summary>Called when a process has ended on a machine that keeps running. The kernel closes its connections, so every reachable peer notices.</summary>
     public void ProcessEnded(NodeId id)
     {
         foreach (SimulatedMachine peer in world.Machines)
@@ -19,7 +19,7 @@ internal sealed class EvidenceReporter(SimulatedWorld world)
         }
     }
 
-    /// <summary>Tells a random follower that its leader is down although it is not, as a broken link between the two does.</summary>
+    /// <summary>Falsely tells a random follower that its leader is down, as a broken link between them would.</summary>
     public void Mislead()
     {
         if (world.DrawRunning(_random) is { } follower && world.Machine(follower.Replica!.Core.Leader) is { IsUp: true } leader && leader != follower)
@@ -31,7 +31,7 @@ internal sealed class EvidenceReporter(SimulatedWorld world)
         }
     }
 
-    // Unlike the real transport, this report may overtake the peer's last frames.
+    // This report may arrive before the peer's last frames, which cannot happen with the real transport.
     private void Report(SimulatedMachine to, NodeId down)
     {
         long maxDelayUs = world.Network.Faults.MaxDelayUs;

@@ -103,7 +103,7 @@ internal sealed class SimulatedMachine : IPeerTransport
 
     public bool IsPaused { get; private set; }
 
-    /// <summary>Counts the starts and ends of the process. Events scheduled for an earlier incarnation are skipped.</summary>
+    /// <summary>Incremented whenever the process starts or ends. Events scheduled for an earlier incarnation are skipped.</summary>
     public int Incarnation { get; private set; }
 
     /// <summary>The machine's own monotonic clock, in milliseconds.</summary>
@@ -289,7 +289,7 @@ internal sealed class SimulatedMachine : IPeerTransport
         Replica = new Replica(options, recovered.Start, this);
     }
 
-    // In a third of the runs, each machine has one of three priorities. It is the same at every start.
+    // In a third of the runs, each machine has one of three priorities. A machine keeps its priority across restarts.
     private int DrawPriority()
         => new RandomStream(_world.Seed, "priorities").OneIn(3) ? new RandomStream(_world.Seed, $"priority of {Name}").Below(3) - 1 : 0;
 

@@ -7,7 +7,7 @@ namespace RaftStore.Simulation.Machines;
 /// <summary>The machines of a run, their network, and virtual time. A run overrides the abstract methods to add faults, clients and invariants.</summary>
 internal abstract class SimulatedWorld
 {
-    /// <summary>A cluster never assigns this id or a higher one.</summary>
+    /// <summary>Ids from this value up never belong to a member.</summary>
     public const uint FirstForeignId = 1_000_000;
 
     private readonly List<SimulatedMachine> _machines = [];
@@ -59,7 +59,7 @@ internal abstract class SimulatedWorld
 
     public static string NameOf(int number) => string.Create(CultureInfo.InvariantCulture, $"n{number}");
 
-    /// <summary>The name of one of the run's zones, for any number; empty in a run without zones.</summary>
+    /// <summary>Maps a number to one of the run's zones, round-robin; empty in a run without zones.</summary>
     public string ZoneOf(int number) => Profile.Zones == 0 ? "" : string.Create(CultureInfo.InvariantCulture, $"z{number % Profile.Zones}");
 
     public static string AddressOf(int number) => string.Create(CultureInfo.InvariantCulture, $"machine-{number}:1");

@@ -4,8 +4,8 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Membership;
 
-/// <summary>Decides which machines may be lost permanently. The active configuration must keep a quorum, and so must any configuration that may follow
-/// automatically. A joint configuration needs a quorum of both voter sets. So a stuck cluster always indicates a bug.</summary>
+/// <summary>Decides which machines may be lost permanently. The remaining machines must form a quorum of the active configuration (of both voter sets, if it is
+/// joint), and of any that may follow automatically. So a stuck cluster always indicates a bug.</summary>
 internal sealed class FaultBudget
 {
     private readonly SimulatedWorld _world;

@@ -11,7 +11,7 @@ internal sealed class JoiningNode
     private const long MaxAskEveryUs = 800_000;
     private const long TimeoutMs = 4_000;
 
-    /// <summary>In one out of this many successful joins, the machine loses power before it gets the response, and retries later.</summary>
+    /// <summary>Once in this many successful joins, the machine loses power before it gets the response, and retries later.</summary>
     private const int ForgetOneIn = 4;
 
     private readonly SimulatedWorld _world;

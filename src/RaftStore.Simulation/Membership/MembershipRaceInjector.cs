@@ -6,7 +6,7 @@ using RaftStore.Simulation.Time;
 namespace RaftStore.Simulation.Membership;
 
 /// <summary>Sends a leader membership changes at the worst moments: before it has committed an entry in its term, and during another change. This class calls
-/// the Raft core directly, because the event loop would delay each request until it can succeed.</summary>
+/// the Raft core directly, because the event loop would hold each request back until such a moment has passed.</summary>
 internal sealed class MembershipRaceInjector
 {
     private const int AsksOneIn = 3;
@@ -41,7 +41,7 @@ internal sealed class MembershipRaceInjector
         machine.ScheduleLoop(0);
     }
 
-    // Draws only changes that preserve the quorum, because the leader might accept the change.
+    // The leader might accept the change, so choose only changes that preserve the quorum.
     private MembershipChange Draw(Configuration members)
     {
         Member any = members.Members[_random.Below(members.Members.Length)];

@@ -11,8 +11,8 @@ internal sealed class MembershipWorkload
 {
     private const int Operators = 2;
 
-    /// <summary>How long a request may still take effect after the operator's timeout, in microseconds. The value exceeds the longest frame delay, and the
-    /// longest pause after which a leader could still be leader and process the queued request.</summary>
+    /// <summary>How long a request may still take effect after the operator's timeout, in microseconds. It exceeds the longest frame delay. It also exceeds the
+    /// longest pause that a leader can survive with the request still in its queue.</summary>
     private const long LingerUs = 3_000_000;
 
     private const int MaxReadReplicas = 3;
@@ -127,7 +127,7 @@ internal sealed class MembershipWorkload
         _votersQuietFromUs = operation.ChangesVoters ? _world.Events.NowUs + LingerUs : _votersQuietFromUs;
     }
 
-    // A replica needs rules version 5, which a cluster with an absent learner may never reach.
+    // Adds a read replica once the cluster has reached rules version 5. This may never happen, because a learner that is down blocks the upgrade.
     private void ScheduleReadReplica(RandomStream random) => _world.Events.After(random.Between(1, 2_000_000), () =>
     {
         if (_world.IsHealed)

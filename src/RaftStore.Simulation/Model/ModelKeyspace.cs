@@ -61,7 +61,7 @@ internal sealed class ModelKeyspace
 
     private void Record(KvItem item, KvItem? was)
     {
-        // As in etcd, the previous item is the one before the revision, even if the revision changes the key several times.
+        // As in etcd, if a revision changes a key several times, each change reports the item from before that revision as previous.
         int earlier = _revisions[^1].Changes.FindIndex(change => change.Item.Key.Span.SequenceEqual(item.Key.Span));
         was = item.Version == 1 ? null : earlier >= 0 ? _revisions[^1].Changes[earlier].Previous : was;
         _revisions[^1].Changes.Add(new WatchedChange(item, was));

@@ -2,7 +2,7 @@ using RaftStore.Kv.Commands;
 
 namespace RaftStore.Simulation.Model;
 
-/// <summary>The quotas of <see cref="ModelStore"/>. They keep no counters: every usage is added up from all keys.</summary>
+/// <summary>The quotas of <see cref="ModelStore"/>. Usage is recomputed from all keys each time, instead of being tracked in counters.</summary>
 internal sealed class ModelQuotas(ModelKeyspace keys)
 {
     private readonly SortedDictionary<string, (long MaxBytes, long MaxKeys)> _limits = new(StringComparer.Ordinal);
@@ -30,8 +30,8 @@ internal sealed class ModelQuotas(ModelKeyspace keys)
         return KvStatus.Done;
     }
 
-    /// <summary>Executes operations on a copy of the keys' sizes.</summary>
-    /// <returns>True if a prefix would grow, and end above its limit.</returns>
+    /// <summary>Checks the operations against the quotas, without changing the store.</summary>
+    /// <returns>True if a prefix's usage would both increase and exceed its quota.</returns>
     public bool AreExceededBy(IEnumerable<ReadOnlyMemory<byte>> operations)
     {
         if (_limits.Count == 0)

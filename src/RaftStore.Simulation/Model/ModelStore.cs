@@ -39,7 +39,7 @@ internal sealed class ModelStore(CoverageCounters coverage)
         return Apply(command);
     }
 
-    /// <summary>Checks a put against the quotas, and executes any command. A transaction checks its puts together.</summary>
+    /// <summary>Executes a command. A single put is checked against the quotas here; a transaction checks all its puts at once.</summary>
     private ModelResult Apply(ReadOnlySpan<byte> command)
     {
         if (CommandLayout.TryRead(command, out PutCommand put) && RefusalOf(put) is null && Quotas.AreExceededBy([command.ToArray()]))

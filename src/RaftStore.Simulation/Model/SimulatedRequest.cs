@@ -36,7 +36,7 @@ internal enum RequestKind
 /// <param name="Key">The key; null if the request covers all keys or has no key.</param>
 /// <param name="Value">The value of a put; null otherwise.</param>
 /// <param name="Command">The proposed command; null for a read.</param>
-/// <param name="Revision">The minimum revision of the response, or the revision to read or compact; 0 otherwise.</param>
+/// <param name="Revision">Depending on the kind: the minimum revision of the response, the revision to read or compact, or 0.</param>
 /// <param name="IfAbsent">Whether the key must not exist.</param>
 internal sealed record SimulatedRequest(RequestKind Kind, string? Key, string? Value, byte[]? Command, long Revision = 0, bool IfAbsent = false)
 {

@@ -1,10 +1,10 @@
 namespace RaftStore.Simulation.Network;
 
 /// <summary>How unreliable the network is, drawn once per run. The rates are per thousand frames.</summary>
-/// <param name="LossPerMille">Frames that never arrive.</param>
-/// <param name="ReplayPerMille">Frames that arrive a second time, later.</param>
+/// <param name="LossPerMille">The rate of frames that never arrive.</param>
+/// <param name="ReplayPerMille">The rate of frames that are delivered a second time.</param>
 /// <param name="MaxDelayUs">The longest normal delay, in microseconds.</param>
-/// <param name="SlowPerMille">Frames delayed by up to half a second, so that others overtake them.</param>
+/// <param name="SlowPerMille">The rate of frames that are delayed by up to half a second, so that others overtake them.</param>
 /// <param name="IsOrdered">Whether the frames of a connection arrive in the order they were sent, as with TCP. If true, only duplicates and frames of an older
 /// connection can arrive out of order.</param>
 public sealed record NetworkFaults(int LossPerMille, int ReplayPerMille, long MaxDelayUs, int SlowPerMille, bool IsOrdered = false)

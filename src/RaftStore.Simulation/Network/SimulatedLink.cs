@@ -38,13 +38,13 @@ internal sealed class SimulatedLink
     /// <summary>Carries the frames of one channel, in order.</summary>
     internal sealed class Connection
     {
-        /// <summary>When the last frame sent on this connection arrives.</summary>
+        /// <summary>The latest arrival time of any frame sent on this connection.</summary>
         public long LastArrivalUs { get; set; }
 
-        /// <summary>When the last frame has left the sender, if the link's bandwidth is limited.</summary>
+        /// <summary>The time at which all queued frames will have been sent. Used only if the bandwidth is limited.</summary>
         public long FreeAtUs { get; set; }
 
-        /// <summary>The time until which frames of replaced connections may still arrive.</summary>
+        /// <summary>The latest arrival time of any frame from before a reconnection.</summary>
         public long OlderArriveUntilUs { get; set; }
     }
 }

@@ -26,7 +26,7 @@ public sealed class Trace
     /// <summary>The last lines of the trace.</summary>
     public IReadOnlyCollection<string> LastLines => _lines;
 
-    /// <summary>Adds a fact to the hash.</summary>
+    /// <summary>Adds a number and the current virtual time to the trace's hash.</summary>
     public void Note(long fact)
     {
         // FNV-1a, eight bytes at a time.

@@ -22,8 +22,8 @@ internal sealed class SnapshotReceiver : IDisposable
     /// <summary>The snapshot being received.</summary>
     internal SnapshotMetadata Metadata { get; }
 
-    /// <summary>How many bytes of the file have been received without a gap. Bytes received before a restart are written to the file again, a part with each
-    /// new chunk, and are counted only after that.</summary>
+    /// <summary>How many bytes of the file have been received without a gap. Bytes received before a restart count only once they are rewritten. Each new chunk
+    /// triggers the rewrite of some of them.</summary>
     internal long HeldBytes => _file.WrittenBytes;
 
     /// <summary>Continues with the existing file if it begins with <paramref name="header"/>; otherwise starts a new one.</summary>
@@ -51,7 +51,7 @@ internal sealed class SnapshotReceiver : IDisposable
     internal bool IsFor(SnapshotMetadata metadata)
         => Metadata.LastIncluded == metadata.LastIncluded && Metadata.ClusterTimeMs == metadata.ClusterTimeMs && Metadata.LengthBytes == metadata.LengthBytes;
 
-    /// <summary>True if the incoming snapshot is complete and being checked, or has a higher index than this node's own snapshot.</summary>
+    /// <summary>True if the incoming snapshot is still needed: it is fully received, or is newer than this node's own snapshot.</summary>
     internal bool IsUsefulAfter(SnapshotMetadata own) => HeldBytes == Metadata.LengthBytes || Metadata.LastIncluded.Index > own.LastIncluded.Index;
 
     /// <summary>Adds the new part of a chunk. A chunk that would leave a gap, or extend past the file's length, changes nothing.</summary>

@@ -26,7 +26,7 @@ internal sealed class DurableLogEndFile : IDisposable
     /// <summary>The file's name in the log's directory.</summary>
     internal const string Name = "durable";
 
-    /// <summary>The end of a log to which nothing has been written.</summary>
+    /// <summary>The durable end of a new, empty log.</summary>
     internal static readonly DurableLogEnd Beginning = new(new LogPosition(1, 0), 0, 0, 0);
 
     /// <summary>Maximum epoch; a log opened every second for a century stays below it.</summary>

@@ -53,7 +53,7 @@ internal sealed class HardStateFile : IDisposable
     }
 
     /// <summary>Rewrites and syncs both copies, even if they already match. The previous process may have died before syncing a copy, or the sync may have
-    /// failed. Such a copy exists only in the page cache.</summary>
+    /// failed. In both cases, the copy may exist only in the page cache.</summary>
     internal void Repair() => Write(Value);
 
     /// <summary>Makes a value durable.</summary>

@@ -28,7 +28,7 @@ public sealed class LiveLogReader(string directory, ClusterId cluster)
     /// <param name="files">The disk.</param>
     /// <param name="snapshot">As for <see cref="WriteAheadLog.Open"/>.</param>
     /// <param name="isUnchanged">Given a path and a length n, returns true if the file's first n bytes have not changed since the last successful read. If the
-    /// file had fewer than n bytes, returns true only if the whole file is unchanged. If in doubt, return false; then everything is read again.</param>
+    /// file was shorter than n bytes, its length must be unchanged too. Returning false is always safe.</param>
     /// <exception cref="DataDirectoryException">No log exists, or <see cref="WriteAheadLog.Open"/> would reject it. The next read then starts from
     /// scratch.</exception>
     public void Read(IFileSystem files, EntryId snapshot, Func<string, long, bool> isUnchanged)

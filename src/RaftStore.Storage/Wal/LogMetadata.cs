@@ -32,7 +32,7 @@ internal sealed class LogMetadata
     /// <summary>The last entry that a snapshot is known to cover.</summary>
     internal long CoveredIndex { get; private set; }
 
-    /// <summary>The runs of equal terms after <see cref="Base"/>.</summary>
+    /// <summary>The first index and the term of each run of entries with the same term, after <see cref="Base"/>.</summary>
     internal ImmutableArray<(long FirstIndex, long Term)> Terms => [.. _terms];
 
     /// <summary>How many times <see cref="Base"/> or <see cref="Terms"/> have changed.</summary>
@@ -78,7 +78,7 @@ internal sealed class LogMetadata
         Last = last;
         _totalBytes += recordBytes;
 
-        // The bytes of the truncated entries are still on disk. Attribute those bytes to the new last entry, so that they are purged with it.
+        // The bytes of the truncated entries are still on disk. Count them as part of the new last entry, so that purging that entry also subtracts them.
         while (_marks.Count > 0 && _marks[^1].LastIndex >= last.Index)
         {
             _marks.RemoveAt(_marks.Count - 1);

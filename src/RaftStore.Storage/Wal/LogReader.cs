@@ -44,8 +44,8 @@ public sealed class LogReader
     /// <summary>The entry before the first readable entry. Its index never decreases.</summary>
     public EntryId Base => _map.Base;
 
-    /// <summary>Reads the batches after the last entry whose index and term do not exceed <paramref name="notAfter"/>.</summary>
-    /// <param name="notAfter">The upper bound for the index and term of the entry after which reading starts.</param>
+    /// <summary>Reads consecutive batches from the log.</summary>
+    /// <param name="notAfter">Reading starts after the last entry whose index and term are both at most those of this id.</param>
     /// <param name="upTo">Reading stops at the batch that contains this index. The index must be committed, and durable on this node.</param>
     /// <param name="maxBytes">Stop before the result exceeds this many bytes; a single larger batch is returned alone.</param>
     /// <returns>Null if the requested entries were purged.</returns>

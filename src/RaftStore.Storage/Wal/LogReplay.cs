@@ -60,7 +60,7 @@ internal sealed class LogReplay
             return $"a record truncates the log after entry {last}, although entry {Delivered} was committed";
         }
 
-        // A truncation must end at a batch boundary. If the new last entry was purged, this cannot be checked, and the record is trusted.
+        // A truncation must end at a batch boundary. The check is skipped if the new last entry was purged.
         int keep = _entries.FindLastIndex(entry => entry.Last.Index <= last.Index) + 1;
         EntryId kept = keep > 0 ? _entries[keep - 1].Last : Delivered.Index > Extent.Base.Index ? Delivered : Extent.Base;
         if (last.Index >= Extent.Base.Index && kept != last)

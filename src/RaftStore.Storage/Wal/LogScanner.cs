@@ -8,7 +8,7 @@ internal sealed class ScannedLog
     /// <summary>The segments in use, oldest first, without a gap. Writing continues in the last one.</summary>
     internal List<LogSegment> Segments { get; } = [];
 
-    /// <summary>The unused files after the last segment. They become the next segments.</summary>
+    /// <summary>The unused files after the last segment. They will be used as the next segments.</summary>
     internal List<long> Spares { get; } = [];
 
     /// <summary>Files before the first segment: left over from a purge that a crash interrupted.</summary>
@@ -16,8 +16,8 @@ internal sealed class ScannedLog
 
     internal required LogReplay Replay { get; init; }
 
-    /// <summary>The segment to report if the start of the log is missing. This is the oldest segment in use, unless the file with the previous sequence number
-    /// exists: that file may be the missing segment, with a damaged header.</summary>
+    /// <summary>The segment to name in the error if the start of the log is missing. Normally this is the oldest segment in use. If a leftover file directly
+    /// precedes that segment, the file is named instead: it may be the missing segment, with a damaged header.</summary>
     internal long GapSequence
     {
         get
@@ -251,7 +251,7 @@ internal sealed class LogScanner
         log.Spares.Clear();
         log.Leftovers.Clear();
 
-        // If the durable end is unchanged, the earlier scan has already reached it.
+        // The earlier scan has already verified the durable end, unless the end has moved since.
         _passedDurableEnd |= log.ReadBy.Durable == _durable;
         log.ReadBy = log.ReadBy with { Durable = _durable };
         PassDurableEnd(log);

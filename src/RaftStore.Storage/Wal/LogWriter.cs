@@ -7,7 +7,7 @@ namespace RaftStore.Storage.Wal;
 /// <param name="Token">The newest durable request; all earlier ones are durable too.</param>
 /// <param name="ReservedBytes">Bytes that can be written without asking the file system for more space.</param>
 /// <param name="IsPreallocating">True while a spare segment is being created, so more space will soon be available.</param>
-/// <param name="LogBytes">Bytes of the log since the last purge.</param>
+/// <param name="LogBytes">Bytes of records that no snapshot covers; 0 while a purge is pending.</param>
 /// <param name="SyncMicroseconds">How long the write and the sync took; 0 if this report only announces a change in disk space.</param>
 public readonly record struct LogCompletion(PersistToken Token, long ReservedBytes, bool IsPreallocating, long LogBytes, long SyncMicroseconds);
 
@@ -50,7 +50,7 @@ public sealed class LogWriter
     private long _reservedBytes;
     private long _logBytes;
 
-    /// <summary>Writes to <paramref name="log"/>; <paramref name="microseconds"/> is a monotonic clock.</summary>
+    /// <summary>Creates a writer for a log. <paramref name="microseconds"/> must return the time of a monotonic clock.</summary>
     public LogWriter(WriteAheadLog log, Func<long> microseconds)
     {
         _log = log;
@@ -229,7 +229,7 @@ public sealed class LogWriter
             _log.ReleaseSpace();
         }
 
-        // Spare segments are created between two writes, never between a sync and its report.
+        // Prepare the spare segment before the write, so that this work never delays the report of a finished sync.
         if (_taken.Count == 0 ? _log.WantsSpare : _log.IsSpareLate)
         {
             PrepareSpare();
@@ -326,7 +326,7 @@ public sealed class LogWriter
         long logBytes = purgeIndex > _log.CoveredIndex ? 0 : _log.LengthBytes;
         bool wantsSpare = _log.WantsSpare;
 
-        // A full disk counts as full until a whole spare segment is ready, because there may be room for only part of the segment.
+        // Treat the disk as full until a whole spare segment is ready, because there may be room for only part of the segment.
         _isDiskFull &= wantsSpare;
         bool isPreallocating = wantsSpare && !_isDiskFull;
         bool changed = reservedBytes != _reservedBytes || logBytes != _logBytes || isPreallocating != _isPreallocating;

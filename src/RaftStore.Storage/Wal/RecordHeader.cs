@@ -3,7 +3,7 @@ namespace RaftStore.Storage.Wal;
 /// <summary>The kind of a log record.</summary>
 internal enum RecordKind : byte
 {
-    /// <summary>A sealed batch, byte for byte as it was sealed.</summary>
+    /// <summary>The body is a sealed batch, stored unchanged.</summary>
     Batch = 1,
 
     /// <summary>Truncates entries that conflict with the leader's. The body is the id of the last remaining entry.</summary>

@@ -10,8 +10,8 @@ internal sealed class SegmentPool
     /// MiB/s).</summary>
     private const int SliceBytes = 1 << 20;
 
-    /// <summary>Zeros are written in small pieces. Large writes make Linux cache the file in large folios. On ext4, every later write and sync would then walk
-    /// a whole large folio.</summary>
+    /// <summary>Zeros are written in small pieces. Large writes make Linux cache the file in large folios. On ext4, large folios slow down every later write
+    /// and sync.</summary>
     private const int ZeroWriteBytes = 32 << 10;
 
     private const string BuildName = "spare" + DurableFiles.TemporarySuffix;

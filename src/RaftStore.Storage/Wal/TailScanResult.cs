@@ -2,7 +2,7 @@ namespace RaftStore.Storage.Wal;
 
 /// <summary>What a scan found beyond the end of the chain of records.</summary>
 /// <param name="ProvenDurable">The highest durable end stored in any intact record of this segment.</param>
-/// <param name="TornEndBytes">The end offset of the last record from the latest epoch; the search's starting offset if there is no such record.</param>
+/// <param name="TornEndBytes">Where the latest epoch's last record ends. If no such record was found, the offset where the search began.</param>
 internal readonly record struct TailScanResult(LogPosition ProvenDurable, long TornEndBytes)
 {
     private const int WindowBytes = 16 << 10;
@@ -22,7 +22,7 @@ internal readonly record struct TailScanResult(LogPosition ProvenDurable, long T
             ReadOnlySpan<byte> window = reader.Peek(offset, (int)Math.Min(WindowBytes, end + RecordHeader.Bytes - offset));
             if (window.Length > RecordHeader.Bytes && window.IndexOfAnyExcept((byte)0) < 0)
             {
-                // Most bytes after the end of a log are zeros. The last bytes of the window are searched again, in case a record begins there.
+                // Skip the zeros, which are common after the end of a log. Re-read the window's last bytes, because a record may begin there.
                 offset += window.Length - RecordHeader.Bytes;
                 continue;
             }

@@ -26,7 +26,7 @@ internal sealed class TwoSlotFile : IDisposable
     /// <summary>Each slot has its own 4 KiB block. No sector is larger, so a failed write cannot damage both slots.</summary>
     internal const int SlotStrideBytes = 4096;
 
-    /// <summary>The maximum sequence number or count. No counter reaches this value in a century, and it leaves a wide margin before overflow.</summary>
+    /// <summary>The maximum sequence number or count. It cannot be reached within a century, and is far below the point of overflow.</summary>
     internal const long MaxCount = 1L << 62;
 
     private const ushort Format = 1;

@@ -9,7 +9,7 @@ internal enum RecordScanResult
     /// <summary>Zeros, or the end of the file.</summary>
     Nothing,
 
-    /// <summary>Leftover bytes from before the segment was recycled, or from an unfinished write of a process older than the last one.</summary>
+    /// <summary>Leftover bytes from before the segment was recycled, or from an unfinished write in an earlier epoch.</summary>
     Stale,
 
     /// <summary>A header with the expected position and the latest epoch, but a wrong checksum.</summary>
@@ -66,7 +66,7 @@ internal static class WalRecoveryTable
 
     internal static WalRecoveryTableRow RuleFor(RecordScanResult found) => Rules[(int)found];
 
-    /// <summary>Returns the verdict on a finding.</summary>
+    /// <summary>Decides what startup does about the result of scanning a record.</summary>
     internal static RecoveryVerdict Decide(RecordScanResult found, bool isBelowDurableEnd)
         => isBelowDurableEnd ? RuleFor(found).BelowDurableEnd : RuleFor(found).FromDurableEndOn;
 }

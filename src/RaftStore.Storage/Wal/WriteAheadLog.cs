@@ -205,7 +205,7 @@ public sealed class WriteAheadLog : IDisposable
 
         try
         {
-            // Sync the durable end first. Otherwise, after a power failure, its old value could point to a recycled segment.
+            // Sync the durable end first. Otherwise a power failure could restore an older durable end that points to a recycled segment.
             _durable.DataSync();
             for (int done = 0; done < count; done++)
             {

@@ -29,7 +29,7 @@ internal sealed class Relay : IDisposable
         _listener.Dispose();
     }
 
-    /// <summary>Connects to <paramref name="target"/> through a valve, without a listener that could hide a refused connection.</summary>
+    /// <summary>Connects to <paramref name="target"/> through a valve. Unlike with a listening relay, the caller sees a refused connection.</summary>
     /// <param name="closed">Closes the connection.</param>
     public static async Task<Stream> ConnectAsync(EndPoint target, Valve valve, CancellationToken closed, CancellationToken cancellationToken)
     {
@@ -55,7 +55,7 @@ internal sealed class Relay : IDisposable
     }
 
     /// <summary>Copies both ways until either side closes, and then closes both sockets.</summary>
-    /// <param name="target">Where to connect <paramref name="server"/>; null if it is connected.</param>
+    /// <param name="target">The address to connect <paramref name="server"/> to; null if that socket is already connected.</param>
     private static async Task ForwardAsync(Socket client, Socket server, EndPoint? target, Valve valve, CancellationToken closed)
     {
         using (client)

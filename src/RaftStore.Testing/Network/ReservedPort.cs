@@ -4,8 +4,8 @@ using System.Net.Sockets;
 namespace RaftStore.Testing.Network;
 
 /// <summary>A TCP port on loopback that stays available while its node is down.</summary>
-/// <remarks>The port is below the range from which systems pick ports for themselves. Other test clusters, also in other processes, skip it because
-/// this object holds the UDP port with the same number.</remarks>
+/// <remarks>The port is below the ephemeral port range. This object reserves it by binding the UDP port with the same number. Other test clusters skip reserved
+/// ports, even across processes.</remarks>
 internal sealed class ReservedPort : IDisposable
 {
     private const int First = 20_000;

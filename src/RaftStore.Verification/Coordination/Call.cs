@@ -58,7 +58,7 @@ public sealed record Call(CallKind Kind, CallOutcome Outcome, string Node, long 
     /// <summary>The version of the session's key: the number of writes to that key.</summary>
     public long Version { get; init; }
 
-    /// <summary>The fenced write that this write replaced; null if there was none.</summary>
+    /// <summary>The fencing token and revision of the value that this write overwrote; null if there was none.</summary>
     public (long Token, long Revision)? Replaced { get; init; }
 
     /// <summary>What a read saw under a quota's prefix; null for other requests.</summary>

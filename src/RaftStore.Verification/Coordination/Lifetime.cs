@@ -5,19 +5,19 @@ namespace RaftStore.Verification.Coordination;
 /// <param name="Calls">The acknowledged grant, then all other requests. Each request was sent after the previous request completed or was abandoned.</param>
 public sealed record Lifetime(long TtlUs, IReadOnlyList<Call> Calls)
 {
-    /// <summary>The allowed clock error. It covers the 10 ms resolution of cluster time (1 % of the shortest lease), and a node's clock running faster than the
-    /// clients' clock.</summary>
+    /// <summary>The allowed clock error. It covers the 10 ms resolution of cluster time (1 % of the shortest lease), and clock drift between the nodes and the
+    /// clients.</summary>
     private const int ClockErrorPercent = 5;
 
     /// <summary>The request that granted the lease, the session or the lock.</summary>
     public Call Grant => Calls[0];
 
-    /// <summary>The part of the time to live that a client can rely on.</summary>
+    /// <summary>The TTL minus the allowed clock error.</summary>
     internal long SafeTtlUs => TtlUs * (100 - ClockErrorPercent) / 100;
 
     /// <summary>The earliest time at which the lease or the lock ownership may end.</summary>
-    /// <remarks>The TTL is measured from when the last acknowledged grant or renewal was sent. A release that was not refused ends the ownership when it is
-    /// sent. Because only send times are used, delays cannot cause a false violation.</remarks>
+    /// <remarks>The TTL is measured from when the last acknowledged grant or renewal was sent. Ownership also ends as soon as a release is sent, unless the
+    /// release is refused. Because only send times are used, delays cannot cause a false violation.</remarks>
     internal long SafeUntilUs() => Math.Min(
         Calls.Last(call => call is { Kind: CallKind.Grant or CallKind.Renewal, IsDone: true }).SentUs + SafeTtlUs,
         Calls.FirstOrDefault(call => call is { Kind: CallKind.Release, Outcome: CallOutcome.Done or CallOutcome.Unknown })?.SentUs

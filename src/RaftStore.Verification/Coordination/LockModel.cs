@@ -15,7 +15,7 @@ public static class LockModel
         Lifetime[] byToken = [.. holds.OrderByDescending(TokenOf)];
         ILookup<long, long> revisions = byToken.SelectMany(AppliedWrites).ToLookup(write => write.Token, write => write.Revision);
 
-        // Among the grants with a higher token than the current hold, Next has the lowest token and First completed earliest.
+        // Two of the later grants (those with higher tokens): Next has the lowest token, and First has the earliest response.
         (Call Next, Call First)? later = null;
         foreach (Lifetime hold in byToken)
         {
@@ -54,7 +54,7 @@ public static class LockModel
             subject, "overlapped another holder", Invariant($"it held the lock until {heldUntilUs / 1e6:0.000} s, but {first} got token {first.Revision}"));
     }
 
-    /// <summary>The acknowledged writes and the writes they replaced. A replaced write is included even if its own response was lost or wrong.</summary>
+    /// <summary>The writes known to be applied: acknowledged writes, and any write that they overwrote, regardless of its response.</summary>
     private static IEnumerable<(long Token, long Revision)> AppliedWrites(Lifetime hold)
     {
         foreach (Call write in hold.Calls.Where(call => call is { Kind: CallKind.Write, IsDone: true }))

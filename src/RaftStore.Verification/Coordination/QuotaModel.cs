@@ -2,7 +2,7 @@ using static System.FormattableString;
 
 namespace RaftStore.Verification.Coordination;
 
-/// <summary>What a client saw under a quota's prefix at one revision.</summary>
+/// <summary>A quota's usage and the contents of its prefix, both read at the same revision.</summary>
 /// <param name="ReportedBytes">The usage that the cluster reported for the quota; null if it reported no quota.</param>
 /// <param name="ListedBytes">The size of the keys and values that a list at the same revision returned.</param>
 /// <param name="Writes">The <see cref="Call.Sequence"/> of the writes whose values the list returned.</param>

@@ -34,7 +34,7 @@ public static class SessionModel
                     responses.TryAdd(sequence, call);
                     break;
 
-                // The previous write renewed the session, and the cluster keeps the result until the session expires.
+                // The previous write renewed the session, so the session and this write's result must still exist.
                 case (CallKind.Write, CallOutcome.Gone)
                     when sequence > newest - ResultsKept && call.CompletedUs < firstSentUs[sequence - 1] + session.SafeTtlUs:
                     return new RuleViolation(subject, "was forgotten early", Invariant($"for number {sequence}, {call} got session-expired"));

@@ -66,15 +66,15 @@ internal sealed record KeyEvent
 
     public long To { get; init; } = long.MaxValue;
 
-    /// <summary>True if the operation certainly took effect. Otherwise it may take effect later or never.</summary>
+    /// <summary>True if the operation certainly took effect. False if its outcome is unknown.</summary>
     public bool IsCertain { get; init; } = true;
 
     /// <summary>True if the operation reads a past revision. Such a read is ordered by that revision, not by its send time. The revision must have been created
     /// before the response arrived.</summary>
     public bool IsPast { get; init; }
 
-    /// <summary>Returns a copy of the event with an unknown outcome. A read then proves nothing, and a write may or may not have happened.</summary>
-    /// <returns>Null if the event then proves nothing.</returns>
+    /// <summary>Returns a copy of the event with an unknown outcome. Such a write may or may not have happened.</summary>
+    /// <returns>Null if the event changes nothing, because a read without a response proves nothing.</returns>
     public KeyEvent? Weakened() => Effect == KeyWriteEffect.None ? null : this with
     {
         IsCertain = false,

@@ -44,7 +44,7 @@ public static class HistoryPage
     }
 
     /// <summary>Returns a whole page.</summary>
-    /// <param name="title">A few words that say what was checked.</param>
+    /// <param name="title">The page's title.</param>
     /// <param name="unitsPerSecond">Units of the history's clock per second; 0 if the clock does not measure time.</param>
     public static string Write(string title, CheckResult result, IReadOnlyList<Operation> history, long unitsPerSecond)
     {

@@ -10,7 +10,7 @@ internal sealed class TimeAxis
     private readonly List<(long From, long To, double X, double Width)> _periods = [];
 
     /// <param name="spans">The periods that must be visible, each with its start before its end; at least one.</param>
-    /// <param name="width">The width to fill, if the periods fit.</param>
+    /// <param name="width">The width of the axis. The axis grows wider if the periods do not fit.</param>
     public TimeAxis(IEnumerable<(long From, long To)> spans, double left, double width)
     {
         List<(long From, long To)> merged = Merge([.. spans.OrderBy(span => span.From)]);

@@ -93,7 +93,7 @@ internal sealed class RangeChecker
         }
     }
 
-    /// <summary>Converts the range reads into reads of one key. Use this for a key that was checked without a search.</summary>
+    /// <summary>Converts each range read that covers the key into a read of that key. Only for keys that were checked without a search.</summary>
     public IEnumerable<KeyEvent> ReadsOf(string key)
     {
         foreach (Operation range in _ranges.Where(range => range.Kind == OperationKind.Range && range.Outcome == OperationOutcome.Ok && range.Covers(key)))

@@ -138,11 +138,11 @@ internal sealed class LinearizationSearch
         return false;
     }
 
-    /// <summary>True if a read can be linearized here without trying alternatives. This is safe if the read leaves the search state unchanged. Otherwise, the
-    /// read forces all later writes to have a revision above its own, so the search may also have to try the read after some of those writes. That is necessary
-    /// only if the read could still match there. A read that saw a value could not, and no read could after a write with a known revision. So alternatives
-    /// matter only if there is a put with an unknown revision (the key may be deleted and recreated, or the reverse) or, for
-    /// <see cref="RequiredKeyState.NotRevision"/>, any write with an unknown revision.</summary>
+    /// <summary>True if a read can be linearized here without trying alternatives. This is always safe if the read leaves the search state unchanged.
+    /// Otherwise, the read raises the minimum revision of later writes, so it may have to be tried after some of them too. But a read cannot match after a
+    /// write with a known revision, and a read that saw a value cannot match after any write. So alternatives are needed in only two cases. One is a put with
+    /// an unknown revision, because the key may be deleted and recreated, or the reverse. The other is a <see cref="RequiredKeyState.NotRevision"/> read and
+    /// any write with an unknown revision.</summary>
     private bool MayBeForced(in RequiredOperation placed, in SearchState after) =>
         after == _state || placed.Revision < 0 || placed.Requirement is RequiredKeyState.Value
             || (placed.Requirement is RequiredKeyState.Absent or RequiredKeyState.Present && !_problem.HasPutOfUnknownRevision);
@@ -186,7 +186,7 @@ internal sealed class LinearizationSearch
             RequiredKeyState.Present => state.Value != SearchState.Absent,
             RequiredKeyState.Value => state.Value == placed.RequiredValue,
             RequiredKeyState.NotRevision => state.Value != placed.RequiredValue,
-            // No known write has this revision, so it may belong to a write whose revision is unknown.
+            // No known write created the required revision. It can match only a value whose revision is unknown.
             RequiredKeyState.Revision => state.Value != SearchState.Absent && _problem.RevisionOf(state.Value) < 0
                 && (state.IsBound ? placed.Event.SeenRevision == state.MinRevision : placed.Event.SeenRevision >= state.MinRevision),
             _ => throw new ArgumentOutOfRangeException(nameof(operation), placed.Requirement, null),
@@ -344,7 +344,7 @@ internal sealed class LinearizationSearch
 
     private void NoteDeadEnd()
     {
-        // Dead ends are recorded only for histories short enough to read. In a long history, recording would cost more than the search.
+        // Record dead ends only for short histories. For a long history, recording would cost more than the search.
         if (_operations.Length > SearchDeadEnd.MaxOperations || (_frames.Count <= Furthest.Depth && Furthest.Next.Count > 0))
         {
             return;
@@ -375,7 +375,7 @@ internal sealed class LinearizationSearch
 /// <param name="Depth">The number of linearized operations.</param>
 /// <param name="Placed">The linearized operations, in order; empty if the history is too long to describe.</param>
 /// <param name="State">The key's state after those operations.</param>
-/// <param name="Next">The operations that real time allows next. None of them matches the state.</param>
+/// <param name="Next">The operations that could come next in real-time order. None of them matches the key's state.</param>
 /// <param name="Awaited">The later operations that must still observe the key's current value.</param>
 internal sealed record SearchDeadEnd(
     int Depth, IReadOnlyList<KeyEvent> Placed, SearchState State, IReadOnlyList<KeyEvent> Next, IReadOnlyList<KeyEvent> Awaited)

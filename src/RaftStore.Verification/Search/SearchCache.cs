@@ -5,7 +5,7 @@ namespace RaftStore.Verification.Search;
 /// <summary>The visited positions of a search: which operations are linearized, and the key's state after them. A position that failed once always fails, so it
 /// is not entered again.</summary>
 /// <remarks>A position has one bit per operation, and positions are compared exactly. Operations are linearized roughly in the order they were sent, so the
-/// leading bits are all set. The cache omits those leading words, and stores a position from its first remaining operation onwards.</remarks>
+/// leading bits are all set. To save memory, the cache stores a position only from the word with its first remaining operation.</remarks>
 internal sealed class SearchCache(long maxBytes)
 {
     private const int HeaderWords = 6;

@@ -68,7 +68,7 @@ internal sealed class SearchProblem
     /// <summary>The usable writes of each <see cref="OptionalWriteKind"/>, ordered by the time they were sent.</summary>
     public KeyEvent[][] Optional { get; }
 
-    /// <summary>The optional writes that are conditional on a revision. The dictionary key is the number of the value at that revision.</summary>
+    /// <summary>The optional writes that are conditional on a revision. They are indexed by the number of the value written at that revision.</summary>
     public Dictionary<int, KeyEvent[]> Conditional { get; }
 
     /// <summary>Whether there is any optional write.</summary>
@@ -192,7 +192,7 @@ internal sealed class SearchProblem
             .OrderBy(entry => entry.From)];
         optional =
         [
-            // If no known write created the revision in a deletion's condition, the deletion may have matched an unobserved put. Here the deletion counts as
+            // If no known write created the revision in a deletion's condition, the deletion may have matched an unobserved put. Treat such a deletion as
             // unconditional, which can only make the check more lenient.
             [.. needed.Where(entry => entry is { Effect: KeyWriteEffect.Delete }
                 && (entry.Requirement != RequiredKeyState.Revision || facts.ValueOf(entry.SeenRevision) is null))],

@@ -13,7 +13,7 @@ internal readonly record struct SearchState(int Value, long MinRevision, long Co
     public const int Unseen = -1;
 }
 
-/// <summary>How many optional writes of each kind were used. They are used in the order they were sent.</summary>
+/// <summary>How many optional writes of each kind were used. The search uses the writes of each kind in the order they were sent.</summary>
 internal readonly record struct OptionalWriteCounts(int Deletes, int Puts, int PutsIfAbsent, int PutsIfExists)
 {
     public int Of(OptionalWriteKind kind) => kind switch

@@ -12,7 +12,7 @@ internal static class PlacementOutput
     public static string[] Cells(ClusterStatus? cluster, ClusterMember? member) =>
         Columns(cluster, member?.Zone ?? "", member is null ? "" : (member.LeaderPriority ?? 0).ToString(CultureInfo.InvariantCulture));
 
-    /// <summary>Prints which zone's loss the cluster survives, if its voters have zones.</summary>
+    /// <summary>Prints which zone outages the cluster can survive. Prints nothing if the voters have no zones.</summary>
     public static void PrintSummary(Session session, ClusterStatus? cluster)
     {
         if (cluster?.ZoneSummary is { } summary)

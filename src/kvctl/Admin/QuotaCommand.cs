@@ -11,7 +11,7 @@ internal static class QuotaCommand
     public static Command Create() =>
         new("quota", "Limits how much a prefix may store. docs/quotas.md says what counts.") { CreateSet(), CreateList(), CreateDelete() };
 
-    /// <summary>The usage in percent of the limit that is closest to being reached, rounded down. A limit of 0 is always reached.</summary>
+    /// <summary>The higher of the byte usage and the key usage, in percent of the limit, rounded down. A limit of 0 counts as 100 %.</summary>
     public static long PercentOf(PrefixQuotaInfo quota)
     {
         return Math.Max(Percent(quota.UsedBytes, quota.MaxBytes), Percent(quota.UsedKeys, quota.MaxKeys));
@@ -19,7 +19,7 @@ internal static class QuotaCommand
         static long Percent(long used, long? limit) => limit switch { null => 0, <= 0 => 100, _ => (long)Math.Min(100.0 * used / limit.Value, int.MaxValue) };
     }
 
-    /// <summary>The prefix as it is given to <c>quota set</c>.</summary>
+    /// <summary>Formats the prefix as an argument for <c>quota set</c>.</summary>
     public static string NameOf(PrefixQuotaInfo quota) => quota.Prefix is null ? $"--base64 {quota.Prefix64}" : quota.Prefix.Length == 0 ? "''" : quota.Prefix;
 
     private static Command CreateSet()

@@ -18,7 +18,7 @@ internal abstract class BenchConnection : IDisposable
     private const int ClientsPerEtcdConnection = 20;
     private const int MaxEtcdConnections = 12;
 
-    /// <summary>The connect timeout. It is long enough for a busy node. Without it, dropped packets would block a connect for two minutes.</summary>
+    /// <summary>The connect timeout, long enough for a busy node. Without a timeout, dropped packets would block a connect for two minutes.</summary>
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(2);
 
     /// <summary>Creates the connections of a run; each connects on first use. Every HTTP client has its own connection. About 20 gRPC clients share a

@@ -25,7 +25,7 @@ internal sealed class ChaosNodes
         ClusterView view = await ClusterView.TakeAsync(session, cancellationToken);
         if (view.Cluster is null)
         {
-            // No node returned the members. Repeat the request, so that it throws the error.
+            // No node returned the members. Send the request again to get an exception with the reason.
             await session.Client.Maintenance.ClusterAsync(cancellationToken: cancellationToken);
         }
 

@@ -75,7 +75,7 @@ internal sealed record CheckRunOptions
     /// <summary>The maximum requests per second of all clients together; 0 for no limit.</summary>
     public required int Rate { get; init; }
 
-    /// <summary>How long a client waits for a response. After that, the outcome of a write is unknown.</summary>
+    /// <summary>How long a client waits for a response. A write that times out has an unknown outcome.</summary>
     public required TimeSpan RequestTimeout { get; init; }
 
     /// <summary>The HTML file to write.</summary>

@@ -136,7 +136,7 @@ internal sealed class CheckContext(CheckRunOptions options, IReadOnlyList<NodeCo
     /// <summary>The exclusive end of the registers' key range. Registers are the keys that are written repeatedly.</summary>
     public string RegistersEnd { get; } = options.Prefix + "r0";
 
-    /// <summary>True once the history has <see cref="CheckRunOptions.MaxOperations"/> operations. No more requests are sent then.</summary>
+    /// <summary>True once the history has <see cref="CheckRunOptions.MaxOperations"/> operations. The clients then stop sending requests.</summary>
     public bool IsFull => Volatile.Read(ref _turns) > options.MaxOperations;
 
     /// <summary>Called when <see cref="IsFull"/> becomes true. May be called more than once.</summary>
@@ -171,7 +171,7 @@ internal sealed class CheckContext(CheckRunOptions options, IReadOnlyList<NodeCo
     public string RegisterKey(int key) => _registers[key];
 
     /// <summary>Waits until the next operation may be sent.</summary>
-    /// <returns>False if no more may be sent.</returns>
+    /// <returns>False if the client must stop sending operations.</returns>
     public async ValueTask<bool> TakeTurnAsync(CancellationToken stop)
     {
         long turn = Interlocked.Increment(ref _turns);

@@ -18,7 +18,7 @@ internal sealed class CoordinationCheck
 
     private readonly long _quotaBytes;
 
-    /// <param name="hasQuota">True if <see cref="QuotaPrefixOf"/> has the quota that <see cref="QuotaWorker.MaxBytesOf"/> gives.</param>
+    /// <param name="hasQuota">True if a quota of <see cref="QuotaWorker.MaxBytesOf"/> bytes is set on <see cref="QuotaPrefixOf"/>.</param>
     public CoordinationCheck(CheckRunOptions options, CheckContext load, bool hasQuota = false)
     {
         _quotaBytes = QuotaWorker.MaxBytesOf(QuotaPrefixOf(options));

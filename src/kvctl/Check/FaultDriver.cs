@@ -126,7 +126,7 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
         {
             using var pause = CancellationTokenSource.CreateLinkedTokenSource(stop, Aborted);
 
-            // A slow leader starts its transfer after about five seconds. Some grey faults end before the transfer, some during it, and most after it.
+            // A slow leader transfers leadership after about five seconds. Most grey faults outlast the transfer, but some end before or during it.
             Task lasting = CheckContext.DelayAsync(kind == FaultKind.Grey ? RandomDuration(4500, 9000) : RandomDuration(1000, 5000), pause.Token);
             while (kind == FaultKind.Reset && await Task.WhenAny(lasting, Task.Delay(ResetInterval, CancellationToken.None)) != lasting)
             {
@@ -146,7 +146,7 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
         Now = null;
     }
 
-    /// <summary>Draws a minority. For a failover, the minority includes the leader; for a grey fault, it is the leader alone. For a reset, the result is
+    /// <summary>Picks a random minority of the nodes. For a failover, it includes the leader. A grey fault affects only the leader. A connection reset affects
     /// the leader and one other node.</summary>
     private (NodeConnection[] Victims, NodeConnection[] Others) DrawVictims(FaultKind kind)
     {
@@ -160,20 +160,20 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
         int minority = Math.Max(1, (nodes.Count(node => !node.Node.IsLearner) - 1) / 2);
         int count = kind == FaultKind.Grey ? 1 : 1 + _random.Next(minority);
 
-        // No quorum needs a read replica or another learner, so these may be killed or paused in addition to a minority.
+        // Learners, including read replicas, do not count towards a quorum. So they may be killed or paused in addition to the minority.
         NodeConnection[] more = [.. shuffled[count..].Where(node => kind is FaultKind.Kill or FaultKind.Pause && node.Node.IsLearner && _random.Next(2) == 0)];
         return kind == FaultKind.Reset ? (shuffled[..1], [.. shuffled.Skip(1).Take(1)])
             : ([.. shuffled[..count], .. more], [.. shuffled[count..].Except(more)]);
     }
 
-    // A reset leaves nothing to undo.
+    // A connection reset does not need to be healed.
     private async Task<(string Node, string? Error)[]> ResetAsync(NodeConnection node, NodeConnection[] peers)
     {
         FaultChange change = new() { Reset = [.. peers.Select(peer => peer.Node.Name)] };
         return [(node.Node.Name, await TryAsync(() => client.Faults.ChangeAsync(node.Node.Endpoint, change)))];
     }
 
-    /// <summary>The nodes of the next zone. The zones take turns, so that even a short run loses each of them.</summary>
+    /// <summary>Picks the nodes of one zone. Zones are picked round-robin, so that even a short run covers every zone.</summary>
     private (NodeConnection[] Victims, NodeConnection[] Others) NextZone()
     {
         IGrouping<string?, NodeConnection>[] zones = [.. nodes.Where(node => node.Node.Zone is not null).GroupBy(node => node.Node.Zone)];

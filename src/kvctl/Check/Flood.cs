@@ -10,12 +10,12 @@ namespace RaftStore.Kvctl.Check;
 /// the check can tell afterwards whether a refused write was applied.</summary>
 internal sealed class Flood(CheckRunOptions options, Stopwatch clock)
 {
-    /// <summary>Longer than a node's default timeout, so that the flood gets its refusals instead of giving up first.</summary>
+    /// <summary>Longer than a node's default timeout, so that the node's refusal arrives before the client times out.</summary>
     private static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(15);
 
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>The end of each transaction: a branch that never runs, with a value of 1 MiB. It loads the log, but does not fill the store.</summary>
+    /// <summary>Padding for each transaction: a failure branch with a 1 MiB value. It never runs, so it fills the log but not the store.</summary>
     private readonly Lazy<byte[]> _ballast = new(() => Encoding.ASCII.GetBytes(
         $$$""","failure":[{"put":{"key":"{{{Base64(options.Prefix + "never")}}}","value":"{{{Convert.ToBase64String(new byte[1 << 20])}}}"}}]}"""));
 
@@ -26,7 +26,7 @@ internal sealed class Flood(CheckRunOptions options, Stopwatch clock)
 
     private long _sent;
 
-    /// <summary>The transactions in flight. With 1 MiB each, the default overflows the queues for parsing and for writes, of 96 MiB each.</summary>
+    /// <summary>The number of 1 MiB transactions in flight. The default overflows a node's parse queue and write queue (96 MiB each).</summary>
     public int WritersPerNode { get; init; } = 256;
 
     /// <summary>The lists in flight.</summary>

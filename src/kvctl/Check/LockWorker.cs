@@ -7,7 +7,7 @@ namespace RaftStore.Kvctl.Check;
 /// the worker keeps writing until fencing rejects a write.</summary>
 internal sealed class LockWorker(CheckContext load, int seed, string name) : CoordinationWorker(load, seed)
 {
-    /// <summary>The shortest TTL that the API allows. It is short enough that a holder loses the lock while its request hangs on a paused node.</summary>
+    /// <summary>The shortest TTL that the API allows. With this TTL, a lock can expire while its holder waits for a paused node.</summary>
     private const int TtlMs = 1000;
 
     private readonly string _name = Uri.EscapeDataString(name);

@@ -6,12 +6,12 @@ namespace RaftStore.Kvctl.Check;
 
 /// <summary>The result of checking a mirror.</summary>
 /// <param name="Starts">How many mirrors were started.</param>
-/// <param name="Comparisons">How often the copy was compared with the source.</param>
-/// <param name="Errors">What was wrong; empty if nothing was.</param>
+/// <param name="Comparisons">How many times the destination was compared with the source.</param>
+/// <param name="Errors">The errors found.</param>
 internal sealed record MirrorCheckResult(int Starts, int Comparisons, IReadOnlyList<string> Errors);
 
-/// <summary>Mirrors the keys of a run into another cluster. At random moments, it aborts the mirror, or starts another one beside it. After each, the copy must
-/// equal the source at the checkpoint's revision.</summary>
+/// <summary>Mirrors the keys of a run into another cluster. Mirrors are aborted at random times, and two may run at once. After each abort, the destination
+/// must equal the source at the checkpoint's revision.</summary>
 internal sealed class MirrorCheck : IDisposable
 {
     private const int MaxLifetimeMs = 2000;
@@ -41,7 +41,7 @@ internal sealed class MirrorCheck : IDisposable
         _to.Dispose();
     }
 
-    /// <summary>Starts, aborts and compares mirrors until the token is cancelled.</summary>
+    /// <summary>Repeatedly starts mirrors, aborts them and compares both clusters, until the token is cancelled.</summary>
     public async Task RunAsync(CancellationToken stop)
     {
         while (!stop.IsCancellationRequested && _errors.Count == 0)
@@ -57,12 +57,12 @@ internal sealed class MirrorCheck : IDisposable
             await aborted.CancelAsync();
             await Task.WhenAll(mirrors);
 
-            // A fault may prevent the comparison, and the first copy may be incomplete.
+            // Ignore exceptions: a fault may prevent the comparison, or the initial copy may still be incomplete.
             await CompareAsync(stop).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
     }
 
-    /// <summary>Lets a last mirror catch up, compares the copy, and deletes it.</summary>
+    /// <summary>Runs a final mirror until it catches up, compares both clusters, and cleans up the destination.</summary>
     public async Task<MirrorCheckResult> EndAsync(TimeSpan maxTime, bool keepsKeys)
     {
         using CancellationTokenSource end = new();
@@ -101,7 +101,7 @@ internal sealed class MirrorCheck : IDisposable
         }
         catch (Exception e) when (e is MirrorException or EtcdException or OperationCanceledException)
         {
-            // It was fenced or aborted, or could not start during a fault. If no mirror ever works, the last one does not catch up.
+            // The mirror was fenced or aborted, or a fault kept it from starting. EndAsync detects if no mirror ever works.
         }
     }
 

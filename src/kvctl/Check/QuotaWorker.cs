@@ -6,7 +6,7 @@ namespace RaftStore.Kvctl.Check;
 
 /// <summary>Puts, moves and deletes keys under a prefix whose quota is too small for them. After each write, it reads the quota's usage, and lists the prefix
 /// at the same revision.</summary>
-/// <param name="number">Makes the sequence numbers of this client's writes differ from those of the others.</param>
+/// <param name="number">The client's number, which gives each client its own range of sequence numbers.</param>
 internal sealed class QuotaWorker(CheckContext load, int seed, string prefix, int number) : CoordinationWorker(load, seed)
 {
     private const int Keys = 8;
@@ -16,7 +16,7 @@ internal sealed class QuotaWorker(CheckContext load, int seed, string prefix, in
 
     public List<Call> Calls { get; } = [];
 
-    /// <summary>A quota that about half of the keys fill.</summary>
+    /// <summary>The size of the quota: enough for about half of the keys.</summary>
     public static long MaxBytesOf(string prefix) => Keys / 2 * (Encoding.UTF8.GetByteCount(prefix) + (MaxValueBytes / 2));
 
     protected override async Task UseOneAsync(CancellationToken stop)

@@ -31,8 +31,8 @@ internal sealed class SessionWorker(CheckContext load, int seed, string prefix) 
         }
     }
 
-    /// <summary>Opens a session. All attempts share one idempotency key, so a lost response does not leak a session. It is unknown which attempt opened the
-    /// session.</summary>
+    /// <summary>Opens a session. All attempts share one idempotency key, so a lost response does not leak a session. Any attempt may have opened the session,
+    /// so the first send time is recorded.</summary>
     private async Task<Call> OpenAsync(CancellationToken stop)
     {
         Request open = new(CallKind.Grant, HttpMethod.Post, $"/v1/sessions")

@@ -31,7 +31,7 @@ internal sealed record StateComparison(bool? AreEqual, long Index, IReadOnlyDict
         }
         catch (OperationCanceledException) when (stop.IsCancellationRequested)
         {
-            // The result reports why the last attempt failed.
+            // Do not throw: the result below says why the last attempt failed.
         }
 
         return new StateComparison(null, 0, new Dictionary<string, string>(), problem);

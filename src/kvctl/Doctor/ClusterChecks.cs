@@ -143,7 +143,7 @@ internal static class ClusterChecks
         }
     }
 
-    /// <summary>A full prefix is only a warning, because its quota then does what it is for.</summary>
+    /// <summary>Reports full and nearly full prefixes. A full prefix is only a warning, because the quota is working as intended.</summary>
     public static IEnumerable<Finding> Quotas(ClusterDiagnostics cluster)
     {
         PrefixQuotaInfo[] full =
@@ -208,7 +208,7 @@ internal static class ClusterChecks
         return age.TotalMilliseconds > 2.0 * newest.IntervalMs ? Finding.Error($"{found}, which is over twice the interval.", Advice) : Finding.Ok($"{found}.");
     }
 
-    /// <summary>Finds the links that are cut although the leader reaches both ends. Such a cut does no harm until the leader fails.</summary>
+    /// <summary>Finds broken links between members that the leader can still reach. Such a link does no harm until the leader fails.</summary>
     private static IEnumerable<Finding> CutLinks(ClusterView view)
     {
         MemberRow[] healthy = [.. view.Rows.Where(row => row.Member is { Healthy: true, ReadReplica: not true })];

@@ -23,8 +23,7 @@ internal sealed record ClusterDiagnostics(ClusterView View, IReadOnlyList<NodeDi
         ClusterView view = await ClusterView.TakeAsync(session, cancellationToken);
         MemberRow[] reachable = [.. view.Rows.Where(row => row.Status is not null)];
 
-        // Request hashes at two indexes: the highest applied index, which idle members can report, and a recent multiple of 1,000, for which busy members keep
-        // a hash.
+        // Request hashes at two indexes. Idle members can report a hash at the highest applied index. Busy members keep hashes at recent multiples of 1,000.
         long[] indexes = [.. new[] { reachable.Max(row => row.Status!.AppliedIndex as long?), reachable.Min(row => row.Status!.StateHash?.Index) }
             .OfType<long>().Distinct()];
         NodeDiagnostics[] nodes = await Task.WhenAll(reachable.Select(async row => new NodeDiagnostics(row.Name ?? row.Address!, row.Endpoint!, row.Status!)

@@ -18,7 +18,7 @@ internal static class NodeChecks
     /// <summary>The threshold for memory is higher, because a busy node with a full store is expected to use most of its budget.</summary>
     private const double HighMemoryUse = 0.95;
 
-    /// <summary>Fewer queued requests of one client are an ordinary burst.</summary>
+    /// <summary>Warn if one client has this many requests queued. Shorter queues are normal during bursts.</summary>
     private const int ManyQueued = 10;
 
     /// <summary>NTP keeps clocks within milliseconds, so a clock that is off by this much is not synchronized.</summary>
@@ -62,8 +62,8 @@ internal static class NodeChecks
             yield break;
         }
 
-        // The median is the reference, so that one wrong clock does not make the others look wrong. Of two middle clocks, use the one closer to this machine's
-        // clock.
+        // The median is the reference, so that one wrong clock does not make the others look wrong. With an even number of nodes, use whichever of the two
+        // middle clocks is closer to this machine's clock.
         NodeDiagnostics reference = nodes[((nodes.Length - 1) / 2)..((nodes.Length / 2) + 1)].MinBy(node => node.Clock!.Ahead.Duration())!;
         foreach ((string? name, ClockOffset clock) in nodes.Select(node => ((string?)node.Name, node.Clock!)).Append((null, new(default, default))))
         {

@@ -269,7 +269,7 @@ internal sealed class ClusterManager
         if (!File.Exists(_cluster.RunFile(node, "joins")) || !Directory.Exists(oldData))
         {
             // The old node is killed only after the cluster has accepted the replacement. --force is needed because the old node may still be running.
-            // A read replica replaces its former member by itself.
+            // A read replica skips this command, because it replaces its old membership when it joins.
             string[] replace = ["--timeout", "30s", "member", "replace", $"n{node}", "--peer", _cluster.PeerAddress(node), "--force"];
             _ = (_cluster.IsReadReplica(node) ? "" : await QueryAsync(replace))
                 ?? throw new ClusterException($"n{node} was not replaced; the reason is above. Its process and its data were left alone.");
@@ -486,7 +486,7 @@ internal sealed class ClusterManager
             return;
         }
 
-        // An initial member must not restart without its data. If all of them did, they would bootstrap a new, empty cluster that looks like the old one.
+        // An initial member must not restart without its data. If all members did so, they would bootstrap an empty cluster that looks like the old one.
         if (node <= _cluster.InitialSize && _cluster.IsBootstrapped && !File.Exists(_cluster.RunFile(node, "joins")) && !Directory.Exists(_cluster.Data(node)))
         {
             throw new ClusterException(

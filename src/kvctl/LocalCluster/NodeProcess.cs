@@ -35,7 +35,7 @@ internal sealed partial record NodeProcess(int Id, bool IsPaused)
         using Process process = Process.Start(start)!;
         if (start.RedirectStandardOutput)
         {
-            // Wait until the shell ignores the terminal's signals. The shell redirects its output after that, which closes the pipe.
+            // Wait for the pipe to close. The shell redirects its output only after it has begun to ignore the terminal's signals.
             process.StandardOutput.ReadToEnd();
         }
 

@@ -23,7 +23,7 @@ internal static class ChildProcess
     /// <summary>Waits until a process exits. If the process must be terminated, its descendants are terminated too.</summary>
     /// <param name="interrupted">Cancelled by Ctrl-C or SIGTERM.</param>
     /// <param name="lost">Cancelled when the lock is lost.</param>
-    /// <returns>The exit code; null if the process was terminated because of <paramref name="lost"/>.</returns>
+    /// <returns>The exit code; null if the process was terminated because the lock was lost.</returns>
     public static async Task<int?> WaitAsync(Process process, CancellationToken interrupted, CancellationToken lost)
     {
         ProcessTree tree = new(process);

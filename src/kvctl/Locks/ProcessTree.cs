@@ -2,8 +2,8 @@ using System.Diagnostics;
 
 namespace RaftStore.Kvctl.Locks;
 
-/// <summary>A program and its descendants. Descendants are recorded while they run, because a shell that exits leaves its children running. A process group
-/// would also track them, but would cut the program off from the terminal. Without <c>/proc</c>, only the program itself is tracked.</summary>
+/// <summary>A program and its descendants. Descendants are recorded while they run, because a shell that exits leaves its children running. A separate process
+/// group is not used, because the program would lose access to the terminal. Without <c>/proc</c>, only the program itself is tracked.</summary>
 internal sealed partial class ProcessTree(Process root)
 {
     private const int SigKill = 9;

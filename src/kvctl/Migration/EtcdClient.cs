@@ -4,7 +4,7 @@ using RaftStore.Etcd;
 
 namespace RaftStore.Kvctl.Migration;
 
-/// <summary>A store with etcd's API. The mirror's seeded test replaces it with a model.</summary>
+/// <summary>A store with etcd's API. The mirror's randomized test uses a simulated implementation.</summary>
 internal interface IEtcdClient
 {
     /// <summary>The endpoints, for messages.</summary>
@@ -158,7 +158,7 @@ internal sealed class EtcdException(string message, StatusCode code) : Exception
 {
     public StatusCode Code { get; } = code;
 
-    /// <summary>True if another cluster responded than before.</summary>
+    /// <summary>True if the response came from a cluster other than the expected one.</summary>
     public bool IsWrongCluster { get; init; }
 
     /// <summary>True if the caller is not authenticated, or lacks a permission. etcd reports a missing or wrong login as an invalid argument.</summary>

@@ -109,8 +109,8 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
         return different;
     }
 
-    /// <summary>Raises the target's revision, so that revisions from the source count as compacted. Clients that resume from such a revision then reload all
-    /// keys.</summary>
+    /// <summary>Raises the target's revision, so that revisions from the source count as compacted. This forces a client that resumes from a source revision to
+    /// reload all keys.</summary>
     private async Task BumpRevisionAsync(long sourceRevision, CancellationToken cancellationToken)
     {
         try
@@ -261,10 +261,10 @@ internal sealed class CreationOrderGuard
 {
     private readonly Dictionary<ReadOnlyMemory<byte>, ReadOnlyMemory<byte>> _last = new(KeyComparer.Instance);
 
-    /// <summary>A key up to its last slash.</summary>
+    /// <summary>Returns the key's prefix up to and including its last slash.</summary>
     public static ReadOnlyMemory<byte> DirectoryOf(ReadOnlyMemory<byte> key) => key[..(key.Span.LastIndexOf((byte)'/') + 1)];
 
-    /// <summary>Whether a key may be created in the same transaction as the preceding keys.</summary>
+    /// <summary>True if adding the key to the current transaction preserves the creation order.</summary>
     public bool Allows(ReadOnlyMemory<byte> key) =>
         !_last.TryGetValue(DirectoryOf(key), out ReadOnlyMemory<byte> last) || last.Span.SequenceCompareTo(key.Span) < 0;
 

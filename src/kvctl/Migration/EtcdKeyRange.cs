@@ -29,7 +29,7 @@ internal readonly record struct EtcdKeyRange(ReadOnlyMemory<byte> Key, ReadOnlyM
     /// <summary>The first possible key after a key.</summary>
     public static byte[] Successor(ReadOnlyMemory<byte> key) => [.. key.Span, 0];
 
-    /// <summary>A request for the first keys.</summary>
+    /// <summary>Creates a range request for this range; a limit of 0 means no limit.</summary>
     public RangeRequest ToRequest(int limit = 0, bool keysOnly = false) => new() { Key = Key, RangeEnd = End, Limit = limit, KeysOnly = keysOnly };
 }
 

@@ -4,14 +4,14 @@ using RaftStore.Etcd;
 
 namespace RaftStore.Kvctl.Migration;
 
-/// <summary>Reads keys in pages of about <see cref="PageBytes"/>. The API limits only the number of keys, so each page's limit follows from the size of the
-/// previous page.</summary>
+/// <summary>Reads keys in pages of about <see cref="PageBytes"/>. The API limits only the number of keys, so each page's key limit is estimated from the size
+/// of the previous page.</summary>
 internal sealed class KeyPager(IEtcdClient store)
 {
     /// <summary>The target size of a page, in bytes.</summary>
     public const int PageBytes = 1 << 20;
 
-    /// <summary>The limit for a page of short keys. etcd sets no limit of its own.</summary>
+    /// <summary>The maximum number of keys in a page. etcd sets no limit of its own.</summary>
     private const int MaxPageKeys = 10_000;
 
     /// <summary>The first page is short, because the size of the values is not known yet.</summary>

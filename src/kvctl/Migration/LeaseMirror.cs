@@ -50,7 +50,7 @@ internal sealed class LeaseMirror(EtcdClient source, EtcdClient target, bool cop
     }
 
     /// <summary>Renews the copies until cancellation.</summary>
-    /// <exception cref="EtcdException">A store cannot be reached, or a copy has ended too early.</exception>
+    /// <exception cref="EtcdException">A store cannot be reached, or a copied lease has ended before its original.</exception>
     public async Task KeepAliveAsync(CancellationToken cancellationToken)
     {
         while (!cancellationToken.IsCancellationRequested)

@@ -2,14 +2,14 @@ using RaftStore.Etcd;
 
 namespace RaftStore.Kvctl.Migration;
 
-/// <summary>The changes of one revision. Without events, it only says that the watch has no changes up to this revision.</summary>
+/// <summary>The changes of one revision. A revision without events is a progress notification, unless it is incomplete.</summary>
 /// <param name="Events">The changes, in order. A key may occur more than once.</param>
 /// <param name="Bytes">The size of the events; see <see cref="SizeOf"/>.</param>
 /// <param name="IsIncomplete">True if changes up to this revision are missing. If the revision was too large to keep, only its first event is left. If there
 /// is no event, the store no longer has the changes, and the watch has ended.</param>
 internal sealed record WatchedRevision(long Number, List<Event> Events, long Bytes = 0, bool IsIncomplete = false)
 {
-    /// <summary>The most that an operation adds to its key and value, in a log entry or in its result.</summary>
+    /// <summary>An operation's maximum overhead besides its key and value, in a log entry or in a result.</summary>
     private const int OperationBytes = 32;
 
     /// <summary>The size of a put or a delete in a transaction, in bytes.</summary>
@@ -18,7 +18,7 @@ internal sealed record WatchedRevision(long Number, List<Event> Events, long Byt
 
 /// <summary>Turns watch responses into whole revisions. A response may hold many revisions, and a fragment may end in the middle of one.</summary>
 /// <param name="after">The watch starts after this revision.</param>
-/// <param name="maxBytes">A larger revision is reported as incomplete.</param>
+/// <param name="maxBytes">The size limit for a revision. A larger revision is reported as incomplete.</param>
 /// <param name="skips">Selects the keys to leave out; null for none.</param>
 internal sealed class RevisionAssembler(long after, long maxBytes = long.MaxValue, Func<ReadOnlyMemory<byte>, bool>? skips = null)
 {
@@ -37,7 +37,7 @@ internal sealed class RevisionAssembler(long after, long maxBytes = long.MaxValu
         return Revision + 1;
     }
 
-    /// <summary>Returns the revisions that a response completes.</summary>
+    /// <summary>Adds a response, and returns the revisions that are now complete.</summary>
     public List<WatchedRevision> Add(WatchResponse response)
     {
         if (response.CompactRevision > 0)
@@ -48,7 +48,7 @@ internal sealed class RevisionAssembler(long after, long maxBytes = long.MaxValu
         List<WatchedRevision> complete = [];
         if (response.Events is not [_, ..] events)
         {
-            // The header of a progress notification is a promise. That of the response to the watch's creation is not.
+            // A progress notification guarantees that all events up to its revision were sent. The response to a create request does not.
             if (!response.Created && _number == 0 && response.Header?.Revision > Revision)
             {
                 complete.Add(new WatchedRevision(Revision = response.Header.Revision, []));

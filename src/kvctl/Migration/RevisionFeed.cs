@@ -8,7 +8,7 @@ namespace RaftStore.Kvctl.Migration;
 internal interface IRevisionFeed : IAsyncDisposable
 {
     /// <summary>The next revision; null if none has arrived.</summary>
-    /// <exception cref="EtcdException">The watch has failed, and all earlier revisions were taken.</exception>
+    /// <exception cref="EtcdException">The watch has failed, and no received revisions are left.</exception>
     WatchedRevision? Peek();
 
     /// <summary>Removes the revision that <see cref="Peek"/> returned.</summary>
@@ -17,11 +17,11 @@ internal interface IRevisionFeed : IAsyncDisposable
     /// <summary>Waits until <see cref="Peek"/> returns a revision or throws.</summary>
     Task WaitAsync(CancellationToken cancellationToken);
 
-    /// <summary>Says that the store has reached a revision. The feed then reaches it too, even if the watched keys have not changed.</summary>
+    /// <summary>Tells the feed that the store has reached a revision. The feed will advance to it, even if no watched key has changed.</summary>
     void Expect(long revision);
 }
 
-/// <summary>Watches a range in the background. A watch that breaks, or stays behind an expected revision, continues on the next endpoint.</summary>
+/// <summary>Watches a range in the background. If the watch breaks, or stalls before an expected revision, it resumes on the next endpoint.</summary>
 internal sealed class RevisionFeed : IRevisionFeed
 {
     /// <summary>The watch pauses while this many bytes are queued: enough to fill the next transactions.</summary>
@@ -172,7 +172,7 @@ internal sealed class RevisionFeed : IRevisionFeed
         return response.CompactRevision == 0;
     }
 
-    /// <summary>Asks for progress while a response is due, and breaks the watch if none comes. A member without a quorum stays silent.</summary>
+    /// <summary>Requests progress while the feed is behind. Cancels the watch if the member stops responding, as it does without a quorum.</summary>
     private async Task MonitorAsync(IClientStreamWriter<WatchRequest> requests, CancellationTokenSource broken)
     {
         using PeriodicTimer ticks = new(ProgressPeriod);

@@ -5,7 +5,7 @@ namespace RaftStore.Kvctl.Mirroring;
 /// <summary>The state of a prefix in the destination.</summary>
 internal enum MirrorState
 {
-    /// <summary>The next mirror may replace all keys, from any source.</summary>
+    /// <summary>The next mirror may use any source, and may overwrite all keys under the prefix.</summary>
     Reset,
 
     /// <summary>Only the keys before <see cref="Checkpoint.Cursor"/> equal the source.</summary>
@@ -14,15 +14,15 @@ internal enum MirrorState
     /// <summary>All keys equal the source at <see cref="Checkpoint.Revision"/>.</summary>
     Following,
 
-    /// <summary>No mirror may write any more, but the promotion has not finished.</summary>
+    /// <summary>A promotion has fenced all mirrors, but has not finished yet.</summary>
     Promoting,
 
-    /// <summary>The prefix belongs to the destination's clients.</summary>
+    /// <summary>Mirroring has ended, and clients may write to the prefix.</summary>
     Promoted,
 }
 
-/// <summary>How far a prefix is mirrored. It is stored as JSON in the destination, and every transaction of the mirror replaces it.</summary>
-/// <remarks>Times are Unix milliseconds on the mirror's machine. They only measure the lag.</remarks>
+/// <summary>A mirror's progress. It is stored as JSON in the destination, and updated in each of the mirror's transactions.</summary>
+/// <remarks>Times are Unix milliseconds on the mirror's machine. They are used only to measure the lag.</remarks>
 internal sealed record Checkpoint
 {
     private const int CurrentFormat = 1;
@@ -40,22 +40,22 @@ internal sealed record Checkpoint
     /// <summary>The source's cluster id, in hexadecimal.</summary>
     public string? Source { get; init; }
 
-    /// <summary>The source's revision that the keys reflect.</summary>
+    /// <summary>The source revision up to which changes have been mirrored.</summary>
     public long Revision { get; init; }
 
     /// <summary>While copying: the first key that is not copied yet.</summary>
     public byte[]? Cursor { get; init; }
 
-    /// <summary>While copying: the number of the source's keys from <see cref="Cursor"/> on.</summary>
+    /// <summary>While copying: the number of source keys that remain to be copied.</summary>
     public long? KeysLeft { get; init; }
 
-    /// <summary>The destination's revision up to which only mirrors are known to have changed the keys.</summary>
+    /// <summary>The destination revision up to which the prefix has been checked for foreign writes.</summary>
     public long AuditedRevision { get; init; }
 
-    /// <summary>Describes a write by somebody else; null if none was found.</summary>
+    /// <summary>Describes a foreign write, meaning a write to the destination's prefix that no mirror made; null if none was found.</summary>
     public string? ForeignWrite { get; init; }
 
-    /// <summary>The destination has every write that the source acknowledged before this time. During the first copy, it is the time the copy began.</summary>
+    /// <summary>The destination has every write that the source acknowledged before this time. During the initial copy: the copy's start time.</summary>
     public long SyncedAtMs { get; init; }
 
     /// <summary>The source's revision at <see cref="ProbedAtMs"/>.</summary>
@@ -63,7 +63,7 @@ internal sealed record Checkpoint
 
     public long ProbedAtMs { get; init; }
 
-    /// <summary>The times to live that have a placeholder lease, in seconds; see <see cref="LeasePlaceholders"/>.</summary>
+    /// <summary>The TTLs that the placeholder leases represent, in seconds; see <see cref="LeasePlaceholders"/>.</summary>
     public required long[] Ttls { get; init; }
 
     /// <summary>The destination's revision at which this checkpoint was written; 0 for <see cref="None"/>.</summary>
@@ -94,7 +94,7 @@ internal sealed record Checkpoint
 [JsonSerializable(typeof(Checkpoint))]
 internal sealed partial class CheckpointJson : JsonSerializerContext;
 
-/// <summary>The command cannot continue without the operator.</summary>
+/// <summary>An error that ends a mirror command and is not retried.</summary>
 /// <param name="message">Says what is wrong, and what to do.</param>
 internal sealed class MirrorException(string message, int exitCode = Terminal.ExitCode.ConditionFailed) : Exception(message)
 {

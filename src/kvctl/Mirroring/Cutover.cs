@@ -20,8 +20,8 @@ internal static class Cutover
     /// <summary>The source counts as idle after this long without a change.</summary>
     private static readonly TimeSpan QuietTime = TimeSpan.FromSeconds(2);
 
-    /// <summary>Reads a checkpoint that must exist.</summary>
-    /// <exception cref="MirrorException">There is none.</exception>
+    /// <summary>Reads the destination's checkpoint.</summary>
+    /// <exception cref="MirrorException">The prefix has no checkpoint.</exception>
     public static async Task<(Checkpoint Checkpoint, ResponseHeader Header)> RequireAsync(Destination destination, CancellationToken cancellationToken) =>
         await destination.ReadAsync(revision: 0, cancellationToken) is { Checkpoint.ModRevision: not 0 } found ? found : throw new MirrorException(
             $"{destination.Store.Name} has no mirror of this prefix. Name the destination with --endpoints or --context, and give the mirror's --prefix",
@@ -54,11 +54,11 @@ internal static class Cutover
         }
     }
 
-    /// <summary>Compares the destination with the source at the checkpoint's revision. Both are snapshots, so writers and the mirror may keep running.
-    /// After a promotion, it compares with the source's current keys, so that late writes to the source show.</summary>
-    /// <param name="isIdle">True if the source's prefix does not change. The comparison then reads its current keys, and needs no history.</param>
-    /// <exception cref="MirrorException">The copy is incomplete, or the source is another cluster.</exception>
-    /// <exception cref="EtcdException">With <see cref="StatusCode.OutOfRange"/> if a snapshot was compacted.</exception>
+    /// <summary>Compares the destination with the source at the checkpoint's revision. Both are read at fixed revisions, so clients and the mirror may keep
+    /// writing. After a promotion, the source's current revision is used, to reveal writes that were never mirrored.</summary>
+    /// <param name="isIdle">True if no client writes to the source's prefix. The source's current keys are read, so its history is not needed.</param>
+    /// <exception cref="MirrorException">The copy is incomplete, or the checkpoint belongs to a different source cluster.</exception>
+    /// <exception cref="EtcdException">With <see cref="StatusCode.OutOfRange"/> if a revision being read was compacted.</exception>
     public static async Task<MirrorComparison> CompareAsync(MirroredPrefix source, Destination destination, bool isIdle, CancellationToken cancellationToken)
     {
         (Checkpoint checkpoint, ResponseHeader here) = await RequireAsync(destination, cancellationToken);
@@ -87,9 +87,9 @@ internal static class Cutover
         return new MirrorComparison(revision, keys, different, examples);
     }
 
-    /// <summary>Waits for the mirror, and compares all keys. A watch checks that the source's prefix stays unchanged meanwhile, and for two more seconds.
-    /// </summary>
-    /// <remarks>It reads no old revision of the source, because a cluster whose quota is full keeps no history.</remarks>
+    /// <summary>Waits for the mirror to catch up, and compares all keys. A watch verifies that the source's prefix does not change during this time or in the
+    /// next two seconds.</summary>
+    /// <remarks>This method reads only the source's current keys, because a cluster that has reached its quota keeps no history.</remarks>
     /// <exception cref="MirrorException">The prefix has changed, or the source or the mirror is too slow.</exception>
     public static async Task<MirrorComparison> CompareIdleAsync(
         MirroredPrefix source, Destination destination, TimeSpan timeout, CancellationToken cancellationToken)
@@ -120,9 +120,9 @@ internal static class Cutover
         return result;
     }
 
-    /// <summary>Stops every mirror from writing, including one that is paused or cut off. The checkpoint gets shorter, so a full quota does not matter.
-    /// </summary>
-    /// <param name="acceptsIncomplete">Whether the copy may be incomplete.</param>
+    /// <summary>Stops every mirror from writing, including one that is paused or cut off. This write shrinks the checkpoint, so it succeeds even if the
+    /// destination has reached its quota.</summary>
+    /// <param name="acceptsIncomplete">True to fence the mirrors even if the copy is incomplete.</param>
     /// <exception cref="MirrorException">The copy is incomplete.</exception>
     public static Task<Checkpoint> FenceAsync(Destination destination, bool acceptsIncomplete, CancellationToken cancellationToken) =>
         destination.UpdateAsync((current, _) => current.State switch

@@ -4,12 +4,12 @@ using RaftStore.Kvctl.Migration;
 namespace RaftStore.Kvctl.Mirroring;
 
 /// <summary>The operations that make the destination's keys equal to the source's.</summary>
-/// <param name="Rest">The first key that did not fit; null if the operations are complete.</param>
+/// <param name="Rest">The first key that was left out because of the size limit; null if no key was left out.</param>
 internal sealed record KeyDiff(List<RequestOp> Changes, byte[]? Rest)
 {
-    /// <summary>Computes the operations. Adjacent keys are deleted as one range, so a range delete of any size becomes one operation again.</summary>
-    /// <param name="pairs">All keys of a range, with the source on the left. Its leases must be placeholders already.</param>
-    /// <param name="maxBytes">The limit for the operations. The first operation may exceed it.</param>
+    /// <summary>Computes the operations. Deletions of adjacent keys are merged, so a range delete in the source needs only one operation.</summary>
+    /// <param name="pairs">All keys of a range, with the source on the left. The source's leases must already be mapped to placeholders.</param>
+    /// <param name="maxBytes">The maximum total size of the operations. The first operation is always included.</param>
     public static async Task<KeyDiff> OfAsync(IAsyncEnumerable<ComparedKey> pairs, long maxBytes)
     {
         List<RequestOp> changes = [];
@@ -44,6 +44,6 @@ internal sealed record KeyDiff(List<RequestOp> Changes, byte[]? Rest)
 
     public static RequestOp Put(KeyValue item, long lease) => new() { RequestPut = new PutRequest { Key = item.Key, Value = item.Value, Lease = lease } };
 
-    /// <summary>The listings leave out the checkpoints, so a range must not extend across them.</summary>
+    /// <summary>True if the key sorts before the checkpoint keys. Listings omit those keys, so a range delete must not span them.</summary>
     private static bool PrecedesCheckpoints(ReadOnlyMemory<byte> key) => key.Span.SequenceCompareTo(MirrorKeys.Prefix) < 0;
 }

@@ -6,10 +6,10 @@ using RaftStore.Kvctl.Migration;
 
 namespace RaftStore.Kvctl.Mirroring;
 
-/// <summary>Stands in for the source's leases. A mirrored key must not expire in the destination, however long the mirror is down: its deletion arrives from
-/// the source. So the key is attached to a lease that never ends, and whose id records the original time to live. A promotion starts that time.</summary>
-/// <remarks>The source's lease ids cannot be kept, because the destination gives out the same ids. The id of a placeholder has bit 62 set, then 28 bits of a
-/// hash of the prefix, then 34 bits of the time to live in seconds.</remarks>
+/// <summary>Manages placeholder leases, which replace the source's leases in the destination. A mirrored key must not expire on its own, even while the mirror
+/// is down. So the key gets a placeholder that never expires. The lease id records the original TTL, which starts to count down at promotion.</summary>
+/// <remarks>The source's lease ids cannot be reused, because they could collide with the destination's. The id of a placeholder has bit 62 set, then 28 bits of
+/// a hash of the prefix, then 34 bits of the TTL in seconds.</remarks>
 internal sealed class LeasePlaceholders(Destination destination, IEnumerable<long> ttls)
 {
     /// <summary>A placeholder's own time to live in seconds: 282 years, a little less than the maximum.</summary>
@@ -18,7 +18,7 @@ internal sealed class LeasePlaceholders(Destination destination, IEnumerable<lon
     private const int TtlBits = 34;
     private const long TtlMask = (1L << TtlBits) - 1;
 
-    /// <summary>A time to live is rounded up to this many significant bits, which adds at most 6 %. So a prefix has fewer than 500 placeholders.</summary>
+    /// <summary>TTLs are rounded up to this many significant bits (by at most 6 %), which keeps the placeholders per prefix below 500.</summary>
     private const int SignificantBits = 5;
 
     /// <summary>The number of leases that are looked up at the same time.</summary>
@@ -28,11 +28,11 @@ internal sealed class LeasePlaceholders(Destination destination, IEnumerable<lon
     private readonly SortedSet<long> _ttls = [.. ttls];
     private readonly HashSet<long> _granted = [];
 
-    /// <summary>The times to live that have a placeholder, in seconds.</summary>
+    /// <summary>The TTLs that the placeholders represent, in seconds.</summary>
     public long[] Ttls => [.. _ttls];
 
-    /// <summary>Grants the placeholders that keys of the source need.</summary>
-    /// <returns>The placeholder for each lease of these keys, and 0 for 0.</returns>
+    /// <summary>Grants a placeholder for the lease of each given source key.</summary>
+    /// <returns>A map from source lease id to placeholder id. The id 0 (no lease) maps to 0.</returns>
     public async Task<Dictionary<long, long>> MapAsync(IEtcdClient source, IEnumerable<KeyValue> items, CancellationToken cancellationToken)
     {
         Dictionary<long, long> placeholders = new() { [0] = 0 };
@@ -42,7 +42,7 @@ internal sealed class LeasePlaceholders(Destination destination, IEnumerable<lon
                 ids.Select(id => source.CallAsync(EtcdMethods.LeaseTimeToLive, new LeaseTimeToLiveRequest { Id = id }, cancellationToken)));
             foreach ((long id, LeaseTimeToLiveResponse lease) in ids.Zip(leases))
             {
-                // In a chain of mirrors, the source's lease is a placeholder too. A lease that has ended gets the shortest time.
+                // In a chain of mirrors, the source's lease is itself a placeholder. A lease that no longer exists gets a TTL of 1 s.
                 long ttl = lease.GrantedTtl == Forever ? id & TtlMask : RoundUp(Math.Max(1, lease.GrantedTtl));
                 placeholders[id] = await GrantAsync(Math.Min(ttl, Forever - 1), cancellationToken);
             }
@@ -51,8 +51,7 @@ internal sealed class LeasePlaceholders(Destination destination, IEnumerable<lon
         return placeholders;
     }
 
-    /// <summary>Moves the keys from the placeholders to leases that expire, and revokes the placeholders. It may be repeated. No mirror may write any more.
-    /// </summary>
+    /// <summary>Moves the keys from the placeholders to ordinary leases, and revokes the placeholders. Idempotent. All mirrors must be fenced first.</summary>
     /// <returns>The number of keys that were moved.</returns>
     public async Task<long> StartAsync(CancellationToken cancellationToken)
     {
@@ -67,7 +66,7 @@ internal sealed class LeasePlaceholders(Destination destination, IEnumerable<lon
         {
             foreach (IGrouping<long, KeyValue> keys in page.Where(item => (item.Lease & ~TtlMask) == _tag).GroupBy(item => item.Lease))
             {
-                // A short lease may expire before the last page is done.
+                // A lease with a short TTL may expire before all pages are processed. In that case, grant a new lease.
                 while (!leases.TryGetValue(keys.Key, out long lease) || !await TryMoveAsync(keys, lease, cancellationToken))
                 {
                     LeaseGrantRequest grant = new() { Ttl = keys.Key & TtlMask };
@@ -108,7 +107,7 @@ internal sealed class LeasePlaceholders(Destination destination, IEnumerable<lon
         }
     }
 
-    /// <summary>Attaches keys to a lease, except those that a client has already replaced.</summary>
+    /// <summary>Attaches keys to a lease. Skips keys that a client has overwritten since they were listed.</summary>
     private Task<bool> TryMoveAsync(IEnumerable<KeyValue> keys, long lease, CancellationToken cancellationToken)
     {
         List<RequestOp> moves = [.. keys.Select(item => new RequestOp
@@ -133,7 +132,7 @@ internal sealed class LeasePlaceholders(Destination destination, IEnumerable<lon
         }
         catch (EtcdException e) when (e.Code == StatusCode.FailedPrecondition)
         {
-            // An earlier run has granted it.
+            // An earlier run has already granted this placeholder.
         }
 
         _granted.Add(ttl);

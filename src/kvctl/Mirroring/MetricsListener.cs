@@ -4,8 +4,8 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Mirroring;
 
-/// <summary>Responds to every HTTP request with the metrics. kvctl has no ASP.NET Core, and <see cref="HttpListener"/> cannot listen on IPv6 and rejects
-/// unknown host names.</summary>
+/// <summary>Responds to every HTTP request with the metrics. It uses raw TCP, because kvctl does not include ASP.NET Core. <see cref="HttpListener"/> is
+/// unsuitable: it cannot listen on IPv6, and rejects unknown host names.</summary>
 internal sealed class MetricsListener : IDisposable
 {
     /// <summary>The number of requests served at the same time.</summary>
@@ -17,7 +17,7 @@ internal sealed class MetricsListener : IDisposable
 
     private readonly TcpListener _listener;
 
-    /// <param name="url">Such as <c>http://0.0.0.0:7402</c>. <c>[::]</c> listens on IPv4 too.</param>
+    /// <param name="url">The address to listen on, such as <c>http://0.0.0.0:7402</c>. <c>[::]</c> listens on IPv4 too.</param>
     /// <exception cref="UsageException">The address is invalid or in use.</exception>
     public MetricsListener(string url)
     {
@@ -46,7 +46,7 @@ internal sealed class MetricsListener : IDisposable
     {
         while (!cancellationToken.IsCancellationRequested)
         {
-            // An error ends only that connection.
+            // An error ends only the current connection.
             await RespondAsync(metrics, cancellationToken).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ForceYielding);
         }
     }));

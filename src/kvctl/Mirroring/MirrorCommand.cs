@@ -7,12 +7,12 @@ using static System.FormattableString;
 
 namespace RaftStore.Kvctl.Mirroring;
 
-/// <summary><c>mirror</c>: follows a prefix into another cluster. Its subcommands show, verify, promote and reset the copy.</summary>
+/// <summary><c>mirror</c>: continuously replicates a prefix to another cluster. Its subcommands show, verify, promote and reset the copy.</summary>
 internal sealed class MirrorCommand
 {
     private static readonly TimeSpan ReportPeriod = TimeSpan.FromSeconds(1);
 
-    /// <summary>A mirror that keeps up prints its status as text only at every this many reports.</summary>
+    /// <summary>If text output is redirected and the mirror stays consistent, only one in this many status reports is printed.</summary>
     private const int QuietReports = 10;
 
     private readonly SourceOptions _source = new();

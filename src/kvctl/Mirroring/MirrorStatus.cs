@@ -8,7 +8,7 @@ namespace RaftStore.Kvctl.Mirroring;
 /// <param name="NowMs">The time, in Unix milliseconds.</param>
 internal sealed record MirrorStatus(byte[] Prefix, Checkpoint Checkpoint, long NowMs)
 {
-    /// <summary>After this time, a probe no longer tells the source's revision. The mirror probes every second.</summary>
+    /// <summary>The source's revision counts as unknown if the last probe is older than this. The mirror probes every second.</summary>
     private const long MaxProbeAgeMs = 5000;
 
     public string State => Checkpoint switch
@@ -18,21 +18,21 @@ internal sealed record MirrorStatus(byte[] Prefix, Checkpoint Checkpoint, long N
         _ => Checkpoint.State.ToString().ToLowerInvariant(),
     };
 
-    /// <summary>Whether the destination's keys are the source's keys at one revision.</summary>
+    /// <summary>True if the destination is an exact copy of the source's prefix at a single revision.</summary>
     public bool IsConsistent => Checkpoint is { State: MirrorState.Following, ForeignWrite: null };
 
-    /// <summary>The source's revisions that are not mirrored yet, including those that change other prefixes; null if that is unknown.</summary>
+    /// <summary>The number of source revisions not mirrored yet, including revisions that change other prefixes; null if unknown.</summary>
     public long? LagRevisions => HasLag && NowMs - Checkpoint.ProbedAtMs <= MaxProbeAgeMs ? Math.Max(0, Checkpoint.SourceRevision - Checkpoint.Revision) : null;
 
-    /// <summary>The destination has every write that is older than this. It grows while the source is unreachable or the mirror is down, because the source
-    /// may be taking writes. Null if nothing is being mirrored.</summary>
+    /// <summary>The lag: every write older than this has been mirrored. The lag grows while the source is unreachable or the mirror is down, because the source
+    /// may still accept writes. Null if nothing is being mirrored.</summary>
     public double? LagSeconds => HasLag ? Math.Max(0, NowMs - Checkpoint.SyncedAtMs) / 1000.0 : null;
 
     private bool HasLag => Checkpoint.State is MirrorState.Copying or MirrorState.Following;
 
-    /// <summary>Checks that a cluster continues the history that a checkpoint reflects.</summary>
-    /// <param name="source">From a linearizable read that began after the checkpoint's revision was reached.</param>
-    /// <exception cref="MirrorException">It does not.</exception>
+    /// <summary>Checks that the source is the cluster named in the checkpoint, and that its revision has not gone back.</summary>
+    /// <param name="source">The header of a linearizable read that began after the mirror reached the checkpoint's revision.</param>
+    /// <exception cref="MirrorException">The source is a different cluster, or has lost writes.</exception>
     public static void CheckSource(Checkpoint checkpoint, ResponseHeader source)
     {
         if (checkpoint.Source is { } id && id != $"{source.ClusterId:x16}")

@@ -5,7 +5,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Mirroring;
 
-/// <summary>A prefix in one store, without the checkpoints that it may contain.</summary>
+/// <summary>The mirrored prefix in the source or the destination. Listings and watches omit checkpoint keys.</summary>
 internal abstract class MirroredPrefix(IEtcdClient store, byte[] prefix)
 {
     public IEtcdClient Store => store;
@@ -23,7 +23,7 @@ internal abstract class MirroredPrefix(IEtcdClient store, byte[] prefix)
         KeyPager.ListAsync(store, request, cancellationToken).Where(item => !MirrorKeys.Contains(item.Key.Span));
 
     /// <summary>Watches the prefix.</summary>
-    /// <param name="maxBytes">Of a larger revision, only the first change is kept.</param>
+    /// <param name="maxBytes">The size limit for a revision. If a revision is larger, only its first change is kept.</param>
     public IRevisionFeed Watch(long after, long maxBytes) => store.Watch(Range, new RevisionAssembler(after, maxBytes, key => MirrorKeys.Contains(key.Span)));
 }
 
@@ -33,11 +33,11 @@ internal sealed class Source(IEtcdClient store, byte[] prefix) : MirroredPrefix(
 /// <summary>The destination of a mirror: the prefix and its checkpoint.</summary>
 internal sealed class Destination(IEtcdClient store, byte[] prefix) : MirroredPrefix(store, prefix)
 {
-    /// <summary>The length of a list of operations. Along each path through nested transactions, the lengths may add up to 128. So lists of 16 allow seven
-    /// levels, or 268 million operations.</summary>
+    /// <summary>The maximum number of operations in one transaction. A transaction and its ancestors may have 128 in total. So a fan-out of 16 allows seven
+    /// levels of nesting, or 268 million operations.</summary>
     private const int FanOut = 16;
 
-    /// <summary>How often <see cref="UpdateAsync"/> tries. The second attempt usually succeeds.</summary>
+    /// <summary>The maximum number of attempts in <see cref="UpdateAsync"/>. The second attempt usually succeeds.</summary>
     private const int MaxAttempts = 20;
 
     private readonly byte[] _key = [.. MirrorKeys.Prefix, .. prefix];
@@ -65,9 +65,9 @@ internal sealed class Destination(IEtcdClient store, byte[] prefix) : MirroredPr
         return (checkpoint with { ModRevision = stored.ModRevision }, read.Header!);
     }
 
-    /// <summary>Replaces a checkpoint and applies changes, atomically, unless the checkpoint has been replaced already. So a request that is repeated or
-    /// delayed changes nothing.</summary>
-    /// <param name="next">A changed copy of the checkpoint that was last read or written.</param>
+    /// <summary>Atomically writes the checkpoint and applies the changes, if the stored checkpoint is unchanged since it was read. This condition makes a
+    /// duplicate or delayed request harmless.</summary>
+    /// <param name="next">The checkpoint to write. It must be derived from the last checkpoint read or written.</param>
     /// <returns>The new checkpoint.</returns>
     /// <exception cref="EtcdException">With <see cref="StatusCode.Aborted"/> if the checkpoint was replaced, possibly by an earlier attempt of this call.
     /// </exception>
@@ -84,7 +84,7 @@ internal sealed class Destination(IEtcdClient store, byte[] prefix) : MirroredPr
             : throw new EtcdException("the checkpoint has changed since it was read", StatusCode.Aborted);
     }
 
-    /// <summary>Deletes the keys, the checkpoint and the placeholder leases. No mirror may write any more.</summary>
+    /// <summary>Deletes the keys, the checkpoint and the placeholder leases. All mirrors must be fenced first.</summary>
     public async Task DeleteAsync(CancellationToken cancellationToken)
     {
         long[] ttls = (await ReadAsync(revision: 0, cancellationToken)).Checkpoint.Ttls;
@@ -93,9 +93,9 @@ internal sealed class Destination(IEtcdClient store, byte[] prefix) : MirroredPr
         await Store.CallAsync(EtcdMethods.DeleteRange, new DeleteRangeRequest { Key = _key }, cancellationToken);
     }
 
-    /// <summary>Changes the checkpoint, even while a mirror keeps replacing it.</summary>
-    /// <param name="change">Gets the checkpoint and the destination's revision. It may be called again, also with its own result.</param>
-    /// <exception cref="MirrorException">A mirror replaced the checkpoint before every attempt.</exception>
+    /// <summary>Updates the checkpoint, and retries if a running mirror writes it first.</summary>
+    /// <param name="change">Computes the new checkpoint from the current checkpoint and the destination's revision. Must be idempotent.</param>
+    /// <exception cref="MirrorException">Every attempt conflicted with a write by a mirror.</exception>
     public async Task<Checkpoint> UpdateAsync(Func<Checkpoint, long, Checkpoint> change, CancellationToken cancellationToken)
     {
         for (int attempt = 0; attempt < MaxAttempts; attempt++)
@@ -107,7 +107,7 @@ internal sealed class Destination(IEtcdClient store, byte[] prefix) : MirroredPr
             }
             catch (EtcdException e) when (e.Code == StatusCode.Aborted)
             {
-                // A busy mirror would always be faster. Rewriting the checkpoint unchanged makes its next transaction fail, and then it pauses.
+                // A busy mirror would win every race. Touch the checkpoint, so that the mirror's next transaction fails and the mirror backs off.
                 TxnRequest touch = new()
                 {
                     Compare = [new Compare { Key = _key, Result = CompareResult.Greater, Target = CompareTarget.Version }],

@@ -8,47 +8,47 @@ namespace RaftStore.Kvctl.Mirroring;
 
 /// <summary>The options of a mirror.</summary>
 /// <param name="Owner">An id that no other mirror process has.</param>
-/// <param name="AllowsSplit">Whether changes that do not fit into one transaction may make a complete copy incomplete for a while.</param>
+/// <param name="AllowsSplit">True to split changes that exceed one transaction. The destination is then incomplete until it has caught up.</param>
 internal sealed record MirrorOptions(string Owner, bool AllowsSplit)
 {
-    /// <summary>The size up to which revisions are merged into one transaction, in bytes. The destination's other writes wait while it is applied.</summary>
+    /// <summary>Revisions are merged into transactions of up to this many bytes. A large transaction delays the destination's other writes.</summary>
     public long BatchBytes { get; init; } = 2 * KeyPager.PageBytes;
 
-    /// <summary>The size of the largest transaction, in bytes: that of a log entry.</summary>
+    /// <summary>The maximum size of a transaction, in bytes. A transaction must fit into one log entry.</summary>
     public long MaxTransactionBytes { get; init; } = Kv.HardLimits.MaxValueBytes;
 
     public TimeProvider Clock { get; init; } = TimeProvider.System;
 
-    /// <summary>Receives what the operator should know.</summary>
+    /// <summary>Receives messages for the operator.</summary>
     public Action<string> Note { get; init; } = _ => { };
 }
 
-/// <summary>Follows a prefix into another cluster (ADR 36). Every transaction keeps one invariant: the destination's keys before the checkpoint's cursor equal
-/// the source's keys at the checkpoint's revision. Without a cursor, that holds for the whole prefix.</summary>
-/// <remarks>After any error, the mirror forgets what it has in memory, and continues from the stored checkpoint, as it does after a crash.</remarks>
+/// <summary>Continuously replicates a prefix to another cluster (ADR 36). Invariant: the keys before the checkpoint's cursor equal the source's keys at the
+/// checkpoint's revision. If there is no cursor, the invariant covers the whole prefix.</summary>
+/// <remarks>After any error, the mirror discards its in-memory state and resumes from the stored checkpoint, as it does after a crash.</remarks>
 internal sealed class PrefixMirror(MirroredPrefix source, Destination destination, MirrorOptions options) : IAsyncDisposable
 {
-    /// <summary>What to do if the clusters have diverged.</summary>
+    /// <summary>The advice in error messages about diverged clusters.</summary>
     public const string ChooseASide =
         "To keep the destination's keys, run kvctl mirror promote without a source. To replace them with the source's, run kvctl mirror reset";
 
     private const string RaiseTheLimits = "Give the destination the source's limits, such as valueBytesMax, with kvctl settings";
 
-    /// <summary>How often the source's revision is read. On an idle prefix, the checkpoint is written this often.</summary>
+    /// <summary>The interval between probes of the source's revision. If the prefix is idle, the checkpoint is written at the same interval.</summary>
     private const long ProbePeriodMs = 1000;
 
-    /// <summary>The most probes that wait to be reached. Further ones are dropped, which only overstates the lag.</summary>
+    /// <summary>The maximum number of probes kept until the mirror reaches their revisions. Dropping further probes only overstates the lag.</summary>
     private const int MaxProbes = 3600;
 
     private static readonly TimeSpan IdleWait = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>The pause after an error. It also lets <see cref="Destination.UpdateAsync"/> win against a busy mirror, even from another region.</summary>
+    /// <summary>The pause after an error. It gives <see cref="Destination.UpdateAsync"/> time to write the checkpoint, even from another region.</summary>
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
 
     private readonly KeyPager _pager = new(source.Store);
     private readonly Queue<Probe> _probes = [];
 
-    /// <summary>The destination's revisions that this process wrote, and that the audit has not passed yet.</summary>
+    /// <summary>The destination revisions that this process wrote and that <see cref="AuditAsync"/> has not checked yet.</summary>
     private readonly Queue<long> _written = [];
 
     private LeasePlaceholders _leases = new(destination, []);
@@ -59,7 +59,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
     private volatile Checkpoint _checkpoint = Checkpoint.None;
     private bool _isOwner;
 
-    /// <summary>The source has no changes between the checkpoint's revision and this one.</summary>
+    /// <summary>The last source revision processed. It is ahead of the checkpoint if the revisions in between changed no copied key.</summary>
     private long _revision;
     private long _auditedRevision;
 
@@ -67,18 +67,18 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
     public Checkpoint Status => (_checkpoint, _probe) is var (stored, probe) && probe.AtMs > stored.ProbedAtMs
         ? stored with { SourceRevision = probe.Revision, ProbedAtMs = probe.AtMs } : stored;
 
-    /// <summary>Whether another mirror, a promotion or a reset has taken the checkpoint from this mirror.</summary>
+    /// <summary>True if this mirror no longer owns the checkpoint, because of another mirror, a promotion or a reset.</summary>
     public bool IsFenced => _isOwner && _checkpoint.Owner != options.Owner;
 
     private long NowMs => options.Clock.GetUtcNow().ToUnixTimeMilliseconds();
 
-    /// <summary>Whether a later attempt may succeed without a change to the command or to permissions.</summary>
+    /// <summary>True if a retry may succeed without any action by the operator.</summary>
     public static bool IsTransient(EtcdException failure) =>
         failure is { IsDenied: false, IsWrongCluster: false, Code: not (StatusCode.InvalidArgument or StatusCode.Unimplemented) };
 
-    /// <summary>Mirrors until cancellation. Once the prefix has a checkpoint, the mirror outlasts outages, overload and a full quota.</summary>
-    /// <exception cref="MirrorException">The mirror needs the operator, or has been fenced.</exception>
-    /// <exception cref="EtcdException">A store refuses permanently.</exception>
+    /// <summary>Mirrors until cancellation. Once the prefix has a checkpoint, the mirror retries after outages, overload and quota errors.</summary>
+    /// <exception cref="MirrorException">The operator must intervene, or the mirror has been fenced.</exception>
+    /// <exception cref="EtcdException">A store returned an error that is not retried.</exception>
     public async Task RunAsync(CancellationToken cancellationToken)
     {
         (string, long) reported = default;
@@ -124,12 +124,12 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
             }
             catch (EtcdException)
             {
-                // The status shows that the probe is old, and the next step reports the error.
+                // Ignore the error: the status shows that the last probe is old, and StepAsync reports the failure.
             }
         }
     }
 
-    /// <summary>Does the next piece of work, without waiting for changes.</summary>
+    /// <summary>Runs one step of the mirror, such as applying a batch or copying a page. Does not wait for new changes.</summary>
     /// <returns>False if there was nothing to do.</returns>
     public async Task<bool> StepAsync(CancellationToken cancellationToken)
     {
@@ -160,7 +160,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
         _written.Clear();
     }
 
-    /// <summary>Reads the checkpoint, takes it over from any other mirror, and starts the watches.</summary>
+    /// <summary>Reads the checkpoint, makes this mirror its owner, and starts the watches.</summary>
     private async Task LoadAsync(CancellationToken cancellationToken)
     {
         (Checkpoint stored, ResponseHeader here) = await destination.ReadAsync(revision: 0, cancellationToken);
@@ -170,7 +170,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
         ResponseHeader there = await source.ProbeAsync(cancellationToken);
         CheckSource(stored, there, here);
 
-        // The audit needs the destination's history, which may have been compacted. This scan does not.
+        // Look for foreign writes by listing the keys. Unlike AuditAsync, this works even if the destination's history was compacted.
         RangeRequest newer = destination.Range.ToRequest(keysOnly: true) with { Revision = here.Revision, MinModRevision = stored.ModRevision + 1 };
         bool mayOverwrite = stored is { State: MirrorState.Reset, ModRevision: not 0 };
         if (!mayOverwrite && await destination.ListAsync(newer, cancellationToken).FirstOrDefaultAsync(cancellationToken) is { } foreign)
@@ -244,7 +244,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
         await ProbeAsync(changes, cancellationToken);
         if (!await AuditAsync(_audit!, cancellationToken))
         {
-            // Compare at the mirrored revision. The later changes can still be replayed, and may not fit into one transaction.
+            // Resync at the mirrored revision, not the current one. Later changes can still be replayed, and might not fit into one transaction.
             await ResyncAsync(_revision, "the destination's history was compacted", hasLostAudit: true, cancellationToken);
             return true;
         }
@@ -266,7 +266,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
             _revision = last;
         }
 
-        // The changes go first, because the source's history is limited.
+        // Pending changes take priority over copying, because the source may compact them.
         if (_checkpoint.Cursor is { } cursor && !isFull && _changes == changes && await TryCopyPageAsync(cursor, cancellationToken))
         {
             return true;
@@ -280,7 +280,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
         return batch.Count > 0 || isFull;
     }
 
-    /// <summary>Merges the next whole revisions, and keeps the last change of each key. Keys that are not copied yet are left to the copy.</summary>
+    /// <summary>Merges the next revisions into one batch, with the last change of each key. Skips keys that have not been copied yet.</summary>
     private (Dictionary<ReadOnlyMemory<byte>, Event> Batch, long Revision, bool IsFull) TakeBatch(IRevisionFeed changes)
     {
         Dictionary<ReadOnlyMemory<byte>, Event> batch = new(KeyComparer.Instance);
@@ -302,7 +302,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
 
         return (batch, last, IsFull: false);
 
-        // The last revisions of a source that has died must still be applied. The next step reports the failure.
+        // If the watch has failed, first apply the revisions that it delivered. The next step reports the failure.
         WatchedRevision? PeekUnlessFailed()
         {
             try
@@ -328,8 +328,8 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
         }
     }
 
-    /// <summary>Copies the next page at the revision that the copied keys have reached. So the copy needs no old history, however long it takes.</summary>
-    /// <returns>False if that revision has been compacted. The watch then either advances, or reports the gap.</returns>
+    /// <summary>Copies the next page of keys, as of the last revision processed. So even a long copy needs no old history.</summary>
+    /// <returns>False if that revision has been compacted. The watch will deliver a newer revision, or report the missing changes.</returns>
     private async Task<bool> TryCopyPageAsync(byte[] cursor, CancellationToken cancellationToken)
     {
         EtcdKeyRange range = source.Range with { Key = cursor };
@@ -358,10 +358,9 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
         return true;
     }
 
-    /// <summary>Crosses a gap in the changes: compares both stores, and applies the difference in one transaction. Only if that is impossible, the copy starts
-    /// over.</summary>
-    /// <param name="revision">The source's revision to continue from. If it is not readable, the current revision is used.</param>
-    /// <param name="hasLostAudit">Whether the audit must continue from the destination's current revision.</param>
+    /// <summary>Recovers from missed changes by applying the stores' difference in one transaction. If that is impossible, restarts the copy.</summary>
+    /// <param name="revision">The source's revision to continue from. If the source does not have it, the current revision is used.</param>
+    /// <param name="hasLostAudit">True to restart the check for foreign writes at the destination's current revision.</param>
     private async Task ResyncAsync(long revision, string reason, bool hasLostAudit, CancellationToken cancellationToken)
     {
         options.Note($"{reason}; comparing both clusters");
@@ -405,7 +404,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
     private Checkpoint StartCopy(Checkpoint checkpoint) => checkpoint with { State = MirrorState.Copying, Cursor = source.Range.Key.ToArray() };
 
     /// <summary>Compares a range of the destination with the source's pages, which were read at one revision.</summary>
-    /// <exception cref="MirrorException">A key of a complete copy differs, although the source has not changed it.</exception>
+    /// <exception cref="MirrorException">The copy is complete, but a key differs although it has not changed in the source.</exception>
     private Task<KeyDiff> DiffAsync(
         IAsyncEnumerable<List<KeyValue>> pages, long revision, EtcdKeyRange range, long maxBytes, CancellationToken cancellationToken)
     {
@@ -416,7 +415,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
             IAsyncEnumerable<KeyValue> copies = destination.ListAsync(range.ToRequest(), cancellationToken);
             await foreach (ComparedKey pair in StoreKeyComparison.PairAsync(ToCopiesAsync(pages, cancellationToken), copies, cancellationToken))
             {
-                // A key that the source lacks may have been deleted at any revision up to the listed one.
+                // If the source lacks the key, assume that the key was deleted as late as the revision of the listing.
                 bool isUnchanged = _checkpoint.State == MirrorState.Following && (pair.Left?.ModRevision ?? revision) <= _revision;
                 yield return isUnchanged && !pair.HaveSameValue
                     ? throw await StopAtAsync(pair.Key, "or the source has lost writes", cancellationToken) : pair;
@@ -424,7 +423,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
         }
     }
 
-    /// <summary>The source's keys as the destination should have them.</summary>
+    /// <summary>Returns the source's keys without checkpoints, and with placeholders instead of their leases.</summary>
     private async IAsyncEnumerable<KeyValue> ToCopiesAsync(IAsyncEnumerable<List<KeyValue>> pages, [EnumeratorCancellation] CancellationToken cancellationToken)
     {
         await foreach (List<KeyValue> page in pages.WithCancellation(cancellationToken))
@@ -438,7 +437,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
     }
 
     /// <returns>The reason if the transaction exceeds a limit of the destination; otherwise null.</returns>
-    /// <exception cref="MirrorException">A smaller transaction would be refused too.</exception>
+    /// <exception cref="MirrorException">A single key or value exceeds the destination's limit.</exception>
     private async Task<string?> TryCommitAsync(Checkpoint next, List<RequestOp> changes, CancellationToken cancellationToken)
     {
         try
@@ -479,7 +478,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
         }
     }
 
-    /// <summary>Reads the source's revision in the background, so that changes never wait for it.</summary>
+    /// <summary>Reads the source's revision in the background, so that a slow read never delays the mirroring.</summary>
     private async Task ProbeAsync(IRevisionFeed changes, CancellationToken cancellationToken)
     {
         if (_probing is null && Math.Abs(NowMs - _probe.AtMs) >= ProbePeriodMs)
@@ -487,7 +486,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
             _probing = ReadAsync(_checkpoint with { Revision = _revision }, NowMs);
         }
 
-        // A failure ends the watch, so it waits until the changes that have arrived are applied.
+        // A failed probe ends the watch. So throw its error only after all received changes have been applied.
         if (_probing is { IsCompleted: true } done && (done.IsCompletedSuccessfully || changes.Peek() is null))
         {
             _probing = null;
@@ -514,8 +513,8 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
         }
     }
 
-    /// <summary>Checks the destination's changes that have arrived. A change is a mirror's if the checkpoint was written in the same revision.</summary>
-    /// <returns>False if the destination no longer has the history to tell.</returns>
+    /// <summary>Checks the destination's new revisions for foreign writes. A write is foreign unless the same revision wrote the checkpoint.</summary>
+    /// <returns>False if the revisions to check have been compacted.</returns>
     private async Task<bool> AuditAsync(IRevisionFeed audit, CancellationToken cancellationToken)
     {
         for (; audit.Peek() is { } next; audit.Pop())
@@ -550,7 +549,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
         return true;
     }
 
-    /// <summary>Records a foreign write, so that the status shows it and no restart forgets it.</summary>
+    /// <summary>Records a foreign write in the checkpoint, so that it appears in the status and survives a restart.</summary>
     private Task<MirrorException> StopAtAsync(KeyValue foreign, CancellationToken cancellationToken) =>
         StopAtAsync(foreign.Key, $"at its revision {foreign.ModRevision}", cancellationToken);
 
@@ -561,6 +560,6 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
         return new MirrorException($"{write}. {ChooseASide}");
     }
 
-    /// <summary>The source had no revision above this one at this time.</summary>
+    /// <summary>The result of reading the source's revision, and the time when the read began.</summary>
     private sealed record Probe(long Revision, long AtMs);
 }

@@ -4,7 +4,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Mirroring;
 
-/// <summary>The options that name a mirror's source. The global options name the destination, and its credentials are never sent to the source.</summary>
+/// <summary>The options that name a mirror's source. The global options name the destination, whose credentials are never sent to the source.</summary>
 internal sealed class SourceOptions
 {
     private const string PasswordVariable = "KVCTL_FROM_PASSWORD";

@@ -230,7 +230,7 @@ internal sealed record MemberRow(string? Name, Uri? Endpoint, NodeStatus? Status
     /// 1.</summary>
     public int? MaxRulesVersion => Status is { Role: not null, Revision: > 0 } ? Status.MaxRulesVersion ?? 1 : null;
 
-    /// <summary>The role for people: a read replica is shown as such, although it is a learner to Raft.</summary>
+    /// <summary>The role to display. A read replica is shown as "read replica", although its Raft role is learner.</summary>
     public string? Role => Member?.ReadReplica == true ? "read replica" : Status?.Role ?? Member?.Role;
 
     /// <summary>The client address, without the scheme.</summary>

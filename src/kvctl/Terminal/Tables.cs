@@ -45,7 +45,7 @@ internal static class Tables
             table.AddRow(shown.Select(column => new Text(row[column])));
         }
 
-        // The border adds a margin on the right and blank lines around the table. Both are removed, and the horizontal line is cut to the width of the cells.
+        // The border adds a margin on the right and blank lines around the table. Remove both, and shorten the horizontal line to the width of the cells.
         int width = Math.Max(terminalWidth, minWidth) + Indent.Length;
         var options = new RenderOptions(new Capabilities { Unicode = true }, new Size(width, cells.Length));
         string text = string.Concat(((IRenderable)table).Render(options, width).Select(segment => segment.Text));

@@ -38,7 +38,7 @@ public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperation
     /// <summary>The number of comparisons, plus the operations of the longer branch. Nested transactions are included.</summary>
     public int Parts => compares.Count + Math.Max(success.Parts, failure.Parts);
 
-    /// <summary>How many comparisons and operations of one execution may touch more than one key.</summary>
+    /// <summary>The maximum number of range comparisons and range operations that one execution can run.</summary>
     public int Ranges => compares.Count(compare => compare.Range is not null) + Math.Max(success.Ranges, failure.Ranges);
 
     /// <summary>Checks that the transaction is plain: it has at most <see cref="HardLimits.MaxPlainOperations"/> parts, and changes no key twice. The HTTP API

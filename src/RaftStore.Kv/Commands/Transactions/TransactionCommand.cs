@@ -37,8 +37,7 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
 
     KvResult ICommand<TransactionCommand>.Apply(AppliedEntry entry)
     {
-        // Older rules forbid large transactions and duplicate keys. An entry that breaks these rules is not malformed, so refuse it instead of stopping the
-        // node.
+        // Rules versions before 4 forbid large transactions and duplicate keys. Such an entry is still well-formed, so refuse it and keep the node running.
         if (entry.State.Rules < RulesVersion.V4 && _plan.CheckPlain() is not null)
         {
             return entry.Unchanged(KvStatus.RangeTooLarge);
@@ -107,7 +106,7 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
             KvInvariant.Check(part.Status == KvStatus.Done, "an operation was refused in the middle of a transaction");
             parts.Add(part);
 
-            // A range delete does its work at this yield.
+            // Yield, so that a range delete can finish before the next operation.
             yield return null;
         }
 

@@ -15,7 +15,7 @@ namespace RaftStore.Kv.Commands.Transactions;
 /// <param name="state">The state that the transaction changes; null for a read-only transaction that bypasses the log.</param>
 internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimits limits, RevisionBounds readable, KvState? state = null)
 {
-    /// <summary>An entry may write this many bytes, or 1/16 of the quota if that is more. The limit bounds memory use, because overwritten versions cannot be
+    /// <summary>One entry may write the larger of this many bytes and 1/16 of the quota. The limit bounds memory use, because overwritten versions cannot be
     /// freed until the entry ends.</summary>
     private const long MaxPutBytes = 32 << 20;
 
@@ -27,7 +27,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     /// <summary>True before rules version 3, when the result holds all items inline and must be measured in advance.</summary>
     private readonly bool _measuresRanges = state is { Rules: < RulesVersion.V3 };
 
-    /// <summary>The keys of the puts seen so far, each with its item's size in a result. Filled only if range sizes are limited.</summary>
+    /// <summary>The keys put so far, and the bytes that each would add to a result. Filled only if range sizes are limited.</summary>
     private readonly List<(byte[] Key, long ResultBytes)> _puts = [];
 
     /// <summary>The ranges of the deletes seen so far.</summary>
@@ -95,14 +95,14 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     private long CountCompared(TransactionPlan plan) => plan.Compares.Sum(compare => compare.Range is { } range ? store.Count(range, asOf) : 0)
         + plan.Success.Concat(plan.Failure).Sum(operation => operation.Nested is { } nested ? CountCompared(nested) : 0);
 
-    /// <summary>True if a put depends on the key's previous version: it keeps the value or the lease, or it names a single-key lease, which ends when its key
-    /// changes.</summary>
+    /// <summary>True if a put depends on the key's previous version. This is the case if the put keeps the value or the lease, or uses a single-key lease (such
+    /// a lease ends when its key changes).</summary>
     private bool NeedsOldVersion(in PutCommand put) => put.KeepsValue || put.Lease.Kind == LeaseBindingKind.Kept
         || (put.Lease.Kind == LeaseBindingKind.Existing && state!.Leases.Find(put.Lease.Number) is { IsSingleKey: true });
 
-    /// <summary>True if an operation changes a key whose previous version a later put needs. Such a put cannot be checked in advance, because the checks see
-    /// only the state before the transaction.</summary>
-    /// <param name="needed">The keys whose old versions are needed after this branch. The method adds the keys that this branch needs.</param>
+    /// <summary>True if a put needs a key's previous version, but an earlier operation changes that key. Such a put cannot be checked in advance, because the
+    /// checks see only the state before the transaction.</summary>
+    /// <param name="needed">The keys whose previous versions are needed by later puts. The method adds the keys for this branch's puts.</param>
     private bool ChangesNeededKey(TransactionBranch branch, SortedSet<byte[]> needed)
     {
         foreach ((ReadOnlyMemory<byte> command, TransactionBranch? nested) in Enumerable.Reverse(branch.Operations))
@@ -232,8 +232,8 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
         _rangeKeys += query.IsSimple ? Math.Min(limit, count) : count;
         if (_measuresRanges)
         {
-            // To get an upper bound, measure the range without the keys that the transaction has changed, and add its puts separately. Rules version 1 measures
-            // the range with those keys, and ignores KeysOnly.
+            // To get an upper bound, measure the range without the keys that the transaction has changed, and add its puts separately. Rules version 1 does not
+            // exclude the changed keys, and ignores KeysOnly.
             bool isV1 = state!.Rules < RulesVersion.V2;
             RangeSet? changed = !isV1 && query.Revision == 0 ? new([.. _deletes, .. seen.Select(put => KeyRange.Only(put.Key))]) : null;
             _resultBytes += seen.Sum(put => put.ResultBytes)

@@ -5,22 +5,22 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands.Transactions;
 
-/// <summary>Checks a transaction's net effect against the quotas of prefixes, before anything changes. The order of its puts and deletes matters only for a
-/// key that it changes more than once.</summary>
+/// <summary>Checks a transaction's net effect against the prefix quotas, before anything changes. The order of operations matters only if several change the
+/// same key.</summary>
 internal sealed class TransactionQuotaCheck(KvState state)
 {
     private static readonly Comparer<WrittenKey> KeyOrder = Comparer<WrittenKey>.Create((left, right) => left.Key.Span.SequenceCompareTo(right.Key.Span));
 
     private static readonly Comparer<QuotaTable.Meter> InnermostFirst = Comparer<QuotaTable.Meter>.Create((left, right) => right.Position - left.Position);
 
-    /// <summary>The puts that have a quota, and that no later operation overwrites or deletes.</summary>
+    /// <summary>The puts to keys under a quota. A put is removed if a later operation overwrites or deletes its key.</summary>
     private readonly SortedSet<WrittenKey> _puts = new(KeyOrder);
     private readonly List<KeyRange> _deletes = [];
 
-    /// <summary>After <see cref="Check"/>: the quota that refuses the transaction, or null.</summary>
+    /// <summary>After <see cref="Check"/>: the quota that the transaction would exceed, or null.</summary>
     internal PrefixQuota? Exceeded { get; private set; }
 
-    /// <summary>Checks the chosen branch, as the caller enumerates. Deleted keys are measured only if the puts need their space.</summary>
+    /// <summary>Checks the chosen branch lazily, one step per yield. Deleted keys are measured only if the puts alone would exceed a quota.</summary>
     internal IEnumerable Check(TransactionBranch branch)
     {
         Add(branch);
@@ -56,7 +56,7 @@ internal sealed class TransactionQuotaCheck(KvState state)
         }
     }
 
-    /// <summary>The growth of each quota by the puts alone. A key that is deleted and put again counts as new here, and as deleted later.</summary>
+    /// <summary>The usage that the puts add to each quota. A key that is deleted and put again counts as new; the caller subtracts its old size.</summary>
     private SortedDictionary<QuotaTable.Meter, QuotaGrowth> GrowthOfPuts(RangeSet deleted)
     {
         SortedDictionary<QuotaTable.Meter, QuotaGrowth> sums = new(InnermostFirst);

@@ -10,7 +10,7 @@ namespace RaftStore.Server.Api.Etcd;
 /// Serializers see the placeholder as an empty list.</summary>
 internal sealed class DeferredItems : List<KeyValue>
 {
-    /// <summary>Measuring this many items takes about as long as sending one chunk.</summary>
+    /// <summary>How many items to measure before yielding to other requests. This takes about as long as sending one chunk.</summary>
     private const int ItemsPerTurn = 8192;
 
     private readonly RangeCursor _cursor;

@@ -68,7 +68,7 @@ internal sealed class EtcdErrorFormat : IErrorFormat
         json.WriteNumber("code"u8, (int)status.StatusCode);
     });
 
-    /// <summary>Writes the error line that ends a failed stream. The line has the fields of etcd's official builds, plus Debian's <c>code</c> field.</summary>
+    /// <summary>Writes the error line that ends a failed stream. It has the fields of official etcd builds, plus <c>code</c> from Debian's build.</summary>
     public static void WriteStreamEnd(HttpResponse response, Status status) => WriteJson(response, status, json =>
     {
         int httpStatus = EtcdErrors.HttpStatus(status.StatusCode);

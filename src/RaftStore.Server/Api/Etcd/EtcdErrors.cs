@@ -25,7 +25,7 @@ internal static class EtcdErrors
 
     public static RpcException DuplicateKey() => Invalid("duplicate key given in txn request");
 
-    /// <summary>etcd's error for overload. Its message is fixed, so the trailers say why the request was refused, and when to retry.</summary>
+    /// <summary>etcd's error for overload. The message must match etcd's, so the reason and the retry delay go in the trailers.</summary>
     public static RpcException TooManyRequests(Problem reason) => new(
         Of(StatusCode.ResourceExhausted, "too many requests").Status,
         new Metadata

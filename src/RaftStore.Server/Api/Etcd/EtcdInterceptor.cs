@@ -15,8 +15,8 @@ internal sealed class EtcdInterceptor(NodeService node, ServerSettings settings)
     private readonly Lock _gate = new();
     private Task _leaderLost = Task.CompletedTask;
 
-    /// <summary>Checks a call when it begins. As in etcd, a permanent learner rejects everything but status calls and serializable reads. A read
-    /// replica serves every call.</summary>
+    /// <summary>Checks a call when it begins. As in etcd, a learner serves only status calls and serializable reads. This does not apply to read replicas, or
+    /// to learners that will be promoted automatically.</summary>
     public void Check(HttpContext context, object request)
     {
         if (request is not (EmptyRequest or RangeRequest { Serializable: true }) && node.Members is { } members && members.IsLearner(node.Id)

@@ -10,8 +10,8 @@ internal sealed class EtcdTxnService(NodeService node, KvService store, MessageM
     /// <summary>How many bytes a comparison or an operation may grow when the request is encoded as a command.</summary>
     private const int PartOverheadBytes = 64;
 
-    /// <summary>A mirror's transaction may exceed the usual limit by the memory budget divided by this. A transaction needs about ten times its length.
-    /// </summary>
+    /// <summary>A mirror's transaction may exceed the size limit by 1/64 of the memory budget. Executing a transaction takes about ten times its size in
+    /// memory.</summary>
     private const int MirrorShare = 64;
 
     /// <summary>Executes a transaction.</summary>
@@ -21,7 +21,7 @@ internal sealed class EtcdTxnService(NodeService node, KvService store, MessageM
         using IDisposable? permit = call.Http is { } http ? memory.HoldParts(http, parts) : null;
         KvTransaction transaction = ToTransaction(request);
 
-        // A mirror adds its checkpoint to a transaction that may already have the maximum length, and crosses a gap in one transaction.
+        // A mirror needs a higher limit: it adds a checkpoint to transactions that may already be at the limit, and it resyncs in a single transaction.
         bool isMirrored = request.Compare is [var guard] && MirrorKeys.Contains(guard.Key.Span);
         int mirrorBytes = isMirrored ? (int)Math.Min(node.Budget.TotalBytes / MirrorShare, HardLimits.MaxValueBytes) : 0;
         int uncountedBytes = (parts * PartOverheadBytes) + mirrorBytes;

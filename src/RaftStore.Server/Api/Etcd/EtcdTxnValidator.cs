@@ -28,7 +28,7 @@ internal static class EtcdTxnValidator
         return total;
     }
 
-    /// <summary>A quick precheck. A branch cannot conflict if it has one non-nested operation, or only reads and puts of distinct keys.</summary>
+    /// <summary>A quick precheck. False if the branch is a single non-nested operation, or has only reads and puts of distinct keys.</summary>
     private static bool MayConflict(List<RequestOp> branch)
     {
         if (branch is [] or [{ RequestTxn: null }])
@@ -41,8 +41,8 @@ internal static class EtcdTxnValidator
             ? hashes.Add(XxHash3.HashToUInt64(put.Key.Span)) : operation.RequestRange is not null);
     }
 
-    /// <param name="maxParts">The maximum length of each of the compare, success and failure lists. For nested transactions, the limit is reduced by the length
-    /// of the longest of these lists.</param>
+    /// <param name="maxParts">The maximum length of each of the compare, success and failure lists. A nested transaction gets this limit minus the length of
+    /// its parent's longest list.</param>
     private static int CheckParts(TxnRequest request, int maxParts)
     {
         (List<Compare> compares, List<RequestOp> success, List<RequestOp> failure) = (request.Compare ?? [], request.Success ?? [], request.Failure ?? []);

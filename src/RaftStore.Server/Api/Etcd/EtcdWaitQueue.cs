@@ -68,7 +68,7 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
                     return (own, entered.Header!);
                 }
 
-                // Calls with the same lease share this key. Pin it, so that another call cannot delete it on failure while this call holds the lock.
+                // Calls with the same lease share this key. Pin the key, so that another call's cleanup cannot delete it while this call holds the lock.
                 bool hasAnotherLeft = await PinAsync(call, own);
                 if (isOldest && await WaitForTurnAsync(call, Under(name), own))
                 {
@@ -161,7 +161,7 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
         ChangeOutcome left = await store.WriteAsync(once, new KvTransaction([isSame], isCreator ? delete : unlessOldest, new KvOperations()));
         if (left.Result.Status == KvStatus.TooManyKeys)
         {
-            // The store cannot record another idempotency key. Retry without one, but spare the oldest key in the queue, because its owner holds the lock.
+            // The store cannot record another idempotency key. Retry without it, but do not delete the first key in the queue, whose owner holds the lock.
             await store.WriteAsync(once with { Guard = null }, new KvTransaction([isSame], unlessOldest, new KvOperations()));
         }
 

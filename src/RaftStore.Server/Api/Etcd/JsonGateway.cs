@@ -142,7 +142,7 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
     }
 
     /// <summary>Reads the body. An empty body is a request without fields.</summary>
-    /// <returns>At least one message, or the problem. Both are null if this method has already written an error.</returns>
+    /// <returns>The messages (at least one), or an error. Both are null if this method has already written an error.</returns>
     private async ValueTask<(List<T>? Messages, Problem? Problem)> ReadAsync<T>(HttpContext context, ApiRequest request, int maxCount)
         where T : new()
     {

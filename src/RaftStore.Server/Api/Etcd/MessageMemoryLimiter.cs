@@ -19,7 +19,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
     /// <summary>An item is up to this many times larger in JSON than in protobuf, because of base64 and field names.</summary>
     private const int JsonFactor = 2;
 
-    /// <summary>The objects for one comparison or operation, from decoding to the response, in bytes. On the wire it may take as few as two.</summary>
+    /// <summary>The bytes allocated for one comparison or operation, from decoding to the response. Its wire encoding can be as short as two bytes.</summary>
     private const int PartBytes = 512;
 
     /// <summary>A list of numbers or short strings is up to this many times larger after decoding.</summary>
@@ -56,7 +56,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
         context.Response.RegisterForDispose(request);
     }
 
-    /// <summary>Returns a method that refuses a request before decoding it, if its objects could not fit into the budget.</summary>
+    /// <summary>Wraps a gRPC method so that it rejects, before decoding, any request whose decoded objects would exceed the budget.</summary>
     public Method<TRequest, TResponse> LimitDecoding<TRequest, TResponse>(Method<TRequest, TResponse> method)
     {
         Marshaller<TRequest> inner = method.RequestMarshaller;
@@ -79,7 +79,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
     public Problem? CheckDecoding(ReadOnlySpan<byte> json) => (long)json.Count((byte)'{') * PartBytes > budget.Requests.MaxPermitBytes ? TooManyParts : null;
 
     /// <summary>Charges the objects of a transaction to the budget.</summary>
-    /// <param name="parts">The number of its comparisons and operations.</param>
+    /// <param name="parts">The number of comparisons and operations.</param>
     /// <returns>The permit; null if the transaction is small.</returns>
     /// <exception cref="RpcException">The transaction does not fit into the memory budget now.</exception>
     public IDisposable? HoldParts(HttpContext context, int parts) =>
@@ -115,7 +115,8 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
     public async ValueTask<IDisposable?> HoldForWatchAsync(object owner, long bytes, CancellationToken cancellationToken) => bytes <= FreeBytes
         ? null : await budget.Responses.AcquireAsync(owner, Math.Min(bytes, budget.Responses.MaxPermitBytes), Timeout.InfiniteTimeSpan, cancellationToken);
 
-    /// <summary>Charges the connection, so that a flood leaves memory for others. Only one request at a time may get memory beyond the capacity.</summary>
+    /// <summary>Charges memory per connection, so that one connection cannot starve the others. A very large permit is charged to its request instead, and only
+    /// one request at a time may hold such permits.</summary>
     private static MemoryLimiter.Permit Acquire(MemoryLimiter memory, HttpContext context, long bytes) =>
         memory.TryAcquire(bytes > memory.CapacityBytes / 4 ? context : ResponseMemoryLimiter.OwnerOf(context), bytes)
         ?? throw EtcdErrors.TooManyRequests(NoMemory);

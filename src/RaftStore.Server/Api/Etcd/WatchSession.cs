@@ -152,8 +152,8 @@ internal sealed class WatchSession(
         }
     }
 
-    /// <summary>Opens a watch. By default, the watch starts after all acknowledged writes. Without a quorum, it starts at this node's revision, as in
-    /// etcd.</summary>
+    /// <summary>Opens a watch. By default, the watch starts after all acknowledged writes. If no quorum is reachable, it starts at this node's local revision,
+    /// as in etcd.</summary>
     private async Task<(WatchStream?, Problem?)> OpenAsync(WatchQuery query, long startRevision)
     {
         long after = startRevision - 1;

@@ -17,7 +17,7 @@ internal sealed class HealthEndpoints(NodeService node, CommonHeaders common, Se
     /// <summary>Maps each probe, and a subpath for each of its checks.</summary>
     public void Map(IEndpointRouteBuilder routes)
     {
-        // Liveness only means that the server responds. A failed node stops, and restarting a node that is loading or waiting would not help.
+        // Liveness only means that the server responds. A failed node exits by itself, and a restart would not help a node that is loading or waiting.
         HealthCheck[] live = [new("serializable_read", () => default)];
         HealthCheck[] ready =
         [

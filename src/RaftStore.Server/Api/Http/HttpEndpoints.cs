@@ -180,7 +180,7 @@ internal static class HttpEndpoints
         routes.MapPost("/v1/cluster/finalize", routes.Create<UpgradeEndpoint>().FinalizeAsync).RequireNodeState(RequiredNodeState.Serving)
             .Describe<FinalizeUpgradeRequest, FinalizeUpgradeResponse>("Finalize a rolling upgrade");
 
-        // Callers who may change members are exempt from the rate limit here, because they need to see the members.
+        // Callers with the Members permission are not rate-limited here, because they must list the members in order to change them.
         ClusterEndpoints cluster = routes.Create<ClusterEndpoints>();
         RouteGroupBuilder status = routes.MapGroup("").RequirePermission(RequiredPermission.Authenticated)
             .WithPolicy(policy => policy with { RateLimitExemption = RequiredPermission.Members });

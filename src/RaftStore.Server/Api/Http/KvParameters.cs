@@ -97,7 +97,7 @@ internal static class KvParameterNames
         | KvParameters.Filter | KvParameters.Encoding | KvParameters.Progress;
 
     /// <summary>Finds a parameter by name.</summary>
-    /// <param name="isBase64">True for the <c>…64</c> form.</param>
+    /// <param name="isBase64">True if the name is a base64 variant, such as <c>key64</c>.</param>
     /// <returns><see cref="KvParameters.None"/> if there is no such parameter.</returns>
     public static KvParameters Find(ReadOnlySpan<char> name, out bool isBase64)
     {

@@ -86,7 +86,7 @@ internal readonly record struct ListCursor(long Revision, ulong QueryDigest, Rea
     }
 
     /// <summary>Returns this cursor with its full last key. A key that was shortened for the URL is looked up in the store.</summary>
-    /// <param name="range">The keys of the list.</param>
+    /// <param name="range">The key range being listed.</param>
     public ListCursor Resolve(KvReader reader, KeyRange range)
     {
         if (LastKey.Length <= WholeKeyBytes)

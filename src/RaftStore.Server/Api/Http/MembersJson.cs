@@ -65,7 +65,7 @@ internal static class MembersJson
         return peer is null && client is null ? JsonBody.Invalid("Give the member's new 'peer', its new 'client', or both.") : null;
     }
 
-    /// <summary>The response after a change to <paramref name="changed"/>.</summary>
+    /// <summary>Builds the response to a membership change. <paramref name="changed"/> is the affected member.</summary>
     public static MemberChangeResponse From(ClusterId cluster, Configuration configuration, NodeId changed) => new(
         changed.ToString(),
         configuration.Find(changed)?.Name,

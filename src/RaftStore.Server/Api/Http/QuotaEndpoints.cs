@@ -12,7 +12,7 @@ internal sealed class QuotaEndpoints(KvService store, BodyReader bodies, CommonH
     /// <summary>The highest limit, as for the setting <c>quotaBytes</c>. JavaScript can represent it exactly.</summary>
     private const long MaxLimit = 1L << 50;
 
-    /// <summary>Handles <c>GET</c>. An administrator sees every quota. A tenant sees the quotas of the prefixes that it may read or write whole.</summary>
+    /// <summary>Handles <c>GET</c>. An administrator sees every quota. A tenant sees a quota only if it may read or write the entire prefix.</summary>
     public async ValueTask<Problem?> ListAsync(HttpContext context, ApiRequest request)
     {
         if (ReadQuery.Parse(request.Target, showsKeys: false, out ReadQuery query) is { } malformed)

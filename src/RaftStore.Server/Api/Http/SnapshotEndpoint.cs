@@ -12,8 +12,8 @@ namespace RaftStore.Server.Api.Http;
 /// disk.</summary>
 internal sealed class SnapshotEndpoint(NodeService host, BackupService backups, CommonHeaders common)
 {
-    /// <summary>Clients that read more slowly than this are disconnected, because the store must retain the snapshot's data until it is sent. At this rate a
-    /// gibibyte takes four and a half hours.</summary>
+    /// <summary>Clients that read more slowly than this are disconnected, because the store must retain the snapshot's data until it is sent. At this minimum
+    /// rate, sending 1 GiB takes 4.5 hours.</summary>
     private static readonly MinDataRate SlowestRate = new(bytesPerSecond: 64 << 10, gracePeriod: TimeSpan.FromSeconds(10));
 
     /// <summary>Handles <c>GET</c> and <c>HEAD</c>.</summary>

@@ -23,7 +23,7 @@ internal sealed class BoltTreeBuilder(BoltPageWriter pages, BoltTreeBuilder.Bolt
         /// <summary>Values of a bucket.</summary>
         Values,
 
-        /// <summary>Buckets, in the file's root.</summary>
+        /// <summary>Buckets, which the file's root page lists.</summary>
         Buckets,
 
         /// <summary>Pages of the level below.</summary>
@@ -48,7 +48,7 @@ internal sealed class BoltTreeBuilder(BoltPageWriter pages, BoltTreeBuilder.Bolt
 
     private void Add(PageElement element)
     {
-        // bbolt crashes when it deletes a key under a branch that has only one child. So a full branch page moves its last child to the next page.
+        // bbolt crashes when it deletes a key under a branch that has only one child. So carry one child over, to give the next page at least two.
         int count = content == BoltElementKind.Pages ? _elements.Count - 1 : _elements.Count;
         if (count > 0 && _bytes + element.Bytes > BoltPageWriter.BodyBytes)
         {

@@ -47,7 +47,7 @@ internal sealed class DashboardFiles(CommonHeaders common)
         common.Apply(response);
         (headers.ContentSecurityPolicy, headers.XContentTypeOptions, headers["Referrer-Policy"]) = (ContentSecurityPolicy, "nosniff", "no-referrer");
 
-        // The browser asks again on every load, so an upgraded node never runs with old files.
+        // Make the browser revalidate on every load, so that it never uses old files after an upgrade.
         (headers.CacheControl, headers.ETag) = ("no-cache", tag);
         if (context.Request.Headers.IfNoneMatch == tag)
         {

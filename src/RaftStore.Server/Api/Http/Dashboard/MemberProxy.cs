@@ -7,14 +7,14 @@ using RaftStore.Server.Middleware;
 namespace RaftStore.Server.Api.Http.Dashboard;
 
 /// <summary><c>/ui/proxy/MEMBER/PATH</c>: forwards a request about one member to that member's client URL, so that the browser needs to reach only one node.
-/// Injected faults do not affect this route. Thread-safe.</summary>
+/// Fault injection does not apply to proxied requests. Thread-safe.</summary>
 /// <remarks>The proxy has no permissions of its own. It passes on the caller's <c>Authorization</c> header. It presents this node's peer certificate
-/// only if clients need a certificate to connect at all. The member grants no permissions for that certificate.</remarks>
+/// only if the client port requires a certificate. The member grants no permissions for that certificate.</remarks>
 internal sealed class MemberProxy(NodeService node, Authorizer permissions, BodyReader bodies, CommonHeaders common, ServerSettings settings) : IDisposable
 {
     private const string Prefix = "/ui/proxy/";
 
-    /// <summary>The size limit for a member's response: about ten times the longest expected response, the metrics.</summary>
+    /// <summary>The size limit for a member's response: about ten times the size of the metrics, which are the largest response.</summary>
     private const int MaxResponseBytes = 1 << 20;
 
     /// <summary>Limits the sockets and buffers that dashboards can use, per member.</summary>
@@ -49,7 +49,7 @@ internal sealed class MemberProxy(NodeService node, Authorizer permissions, Body
             return Unreachable($"{member.Name} has not published a usable client URL. Check its --advertise.");
         }
 
-        // A client certificate cannot be forwarded. Explain that here, because the member would only see a request without credentials.
+        // A client certificate cannot be forwarded. Fail here with a clear error; the member would only report missing credentials.
         string? credentials = context.Request.Headers.Authorization is [{ Length: > 0 } given] ? given : null;
         if (credentials is null && settings.Tls is not null && (permissions.Rules is not { IsEnabled: false } || permissions.CheckCaughtUp() is not null))
         {
@@ -92,7 +92,7 @@ internal sealed class MemberProxy(NodeService node, Authorizer permissions, Body
                 return Unreachable($"Another server responds at {address}. Check --advertise of {name}.") with { IsOutcomeUnknown = true };
             }
 
-            // The member's own media type is not trusted: a browser must never render its response in this node's origin.
+            // Allow only plain text or JSON, so that a browser never renders a member's response as a page in this node's origin.
             common.Apply(context.Response);
             context.Response.StatusCode = (int)response.StatusCode;
             context.Response.Headers.XContentTypeOptions = "nosniff";

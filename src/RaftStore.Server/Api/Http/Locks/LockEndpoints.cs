@@ -9,7 +9,7 @@ internal sealed class LockEndpoints(LockService locks, BodyReader bodies, Common
 {
     private const string Prefix = "/v1/locks/";
 
-    /// <summary>The longest wait for a detached claim, in milliseconds. The client then asks again.</summary>
+    /// <summary>The longest that one request may long-poll for a lock, in milliseconds. To wait longer, the client polls again.</summary>
     private const long MaxPollMs = 600_000;
 
     public ValueTask<Problem?> HandleAsync(HttpContext context, ApiRequest request)
@@ -26,8 +26,8 @@ internal sealed class LockEndpoints(LockService locks, BodyReader bodies, Common
             : GetAsync(context, request, name);
     }
 
-    /// <summary>Derives the owner from the idempotency key and the account. A retry therefore has the same owner, while another account that uses the same key
-    /// does not.</summary>
+    /// <summary>Derives the lock's owner from the idempotency key and the account. So a retry gets the same owner, but another account with the same key gets a
+    /// different owner.</summary>
     private static string DefaultOwner(in ServiceCall call) => call.Guard?.OnceKey switch
     {
         null => "",

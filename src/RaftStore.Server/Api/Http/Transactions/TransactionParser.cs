@@ -33,7 +33,7 @@ internal sealed class TransactionParser(bool isUtf8)
             return exception.Problem;
         }
 
-        // This API counts nested operations toward the branch's limit. The state machine follows etcd, and counts each nested transaction separately.
+        // In the HTTP API, nested operations count toward their branch's limit. The state machine, like etcd, limits each nested transaction separately.
         string? fault = LongestBranch(request) > KvTransaction.MaxOperations
             ? $"a transaction may have {KvTransaction.MaxOperations} operations in each branch, nested ones included" : transaction.Check();
         return fault is null ? null : JsonBody.Invalid($"{char.ToUpperInvariant(fault[0])}{fault[1..]}.");

@@ -47,7 +47,7 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Body
                 await stream.ReadAsync(messages, progress, host.Stopping);
                 if (messages.Count == 0 && stream.ResumeAt == 0 && stream.IsStalled)
                 {
-                    // End the stream. A progress event would keep the client connected to a node that receives no changes.
+                    // This node receives no changes, so end the stream. Sending a progress event would keep the client from trying another node.
                     break;
                 }
             }
