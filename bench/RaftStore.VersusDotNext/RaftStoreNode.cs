@@ -48,7 +48,7 @@ internal sealed class RaftStoreNode : IContender
         _log = recovered.Log;
         PeerIdentity self = new(identity.Cluster, member.Id, member.Name, "", member.PeerAddress);
         PeerLimits limits = new() { SilenceTimeoutMs = 6000 };
-        PeerSockets sockets = new(new PeerMeter());
+        PeerSockets sockets = new(new PeerCounterCollector());
         _transport = new PeerTransport(self, () => founders, other => [other.PeerAddress], limits, sockets, NullLogger.Instance);
         NodeOptions options = new() { Cluster = identity.Cluster, Raft = new RaftOptions { Id = member.Id, Seed = (ulong)Random.Shared.NextInt64() } };
         _replica = new Replica(options, recovered.Start, _transport);

@@ -198,7 +198,7 @@ public sealed class BackupArchive : IDisposable
             CheckName(plan[0], after: null, loaded.Current.Revision);
             return (loaded, reader.Metadata.LastIncluded);
         });
-        ChangeReplay replay = new(store, point.Revision, point.Time is { } time ? ArchiveFile.ToUnixMs(time) : long.MaxValue);
+        ChangeArchiveReplayer replay = new(store, point.Revision, point.Time is { } time ? ArchiveFile.ToUnixMs(time) : long.MaxValue);
         foreach (ArchiveFile file in plan.Skip(1))
         {
             try
@@ -226,9 +226,9 @@ public sealed class BackupArchive : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _target.Dispose();
 
-    private static ChangeReader OpenChanges(ArchiveFile file, SnapshotFileReader reader, Action<int> progress)
+    private static ChangeArchiveReader OpenChanges(ArchiveFile file, SnapshotFileReader reader, Action<int> progress)
     {
-        ChangeReader changes = new(() =>
+        ChangeArchiveReader changes = new(() =>
         {
             ReadOnlyMemory<byte> block = reader.ReadBlock();
             progress(block.Length);

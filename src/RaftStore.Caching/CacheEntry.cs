@@ -13,13 +13,13 @@ namespace RaftStore.Caching;
 /// 17  i64  the sliding expiration in ticks, or 0
 /// 25  the value
 /// </code></remarks>
-internal readonly record struct CacheEntry(long Writer, Expiration Expiration, ReadOnlyMemory<byte> Value)
+internal readonly record struct CacheEntry(long Writer, CacheEntryExpiration Expiration, ReadOnlyMemory<byte> Value)
 {
     public const int HeaderBytes = 25;
 
     private const byte Format = 1;
 
-    public static byte[] Encode(long writer, Expiration expiration, in ReadOnlySequence<byte> value)
+    public static byte[] Encode(long writer, CacheEntryExpiration expiration, in ReadOnlySequence<byte> value)
     {
         byte[] bytes = new byte[HeaderBytes + value.Length];
         bytes[0] = Format;
@@ -38,7 +38,7 @@ internal readonly record struct CacheEntry(long Writer, Expiration Expiration, R
             return null;
         }
 
-        return new CacheEntry(Number(1), new Expiration(AbsoluteTicks: Number(9), SlidingTicks: Number(17)), bytes[HeaderBytes..]);
+        return new CacheEntry(Number(1), new CacheEntryExpiration(AbsoluteTicks: Number(9), SlidingTicks: Number(17)), bytes[HeaderBytes..]);
 
         long Number(int offset) => BinaryPrimitives.ReadInt64BigEndian(bytes.Span[offset..]);
     }
@@ -47,7 +47,7 @@ internal readonly record struct CacheEntry(long Writer, Expiration Expiration, R
 /// <summary>When an entry expires.</summary>
 /// <param name="AbsoluteTicks">The UTC time from which the entry is expired; <see cref="long.MaxValue"/> for never.</param>
 /// <param name="SlidingTicks">How long the entry lives after each access; 0 if it does not slide.</param>
-internal readonly record struct Expiration(long AbsoluteTicks, long SlidingTicks)
+internal readonly record struct CacheEntryExpiration(long AbsoluteTicks, long SlidingTicks)
 {
     /// <summary>A lifetime of more than 100 years counts as unlimited. This avoids overflows, and the store's limit of 285 years.</summary>
     private const long MaxLifetimeTicks = 100 * 365 * TimeSpan.TicksPerDay;
@@ -58,7 +58,7 @@ internal readonly record struct Expiration(long AbsoluteTicks, long SlidingTicks
     public bool IsSliding => SlidingTicks > 0;
 
     /// <exception cref="ArgumentOutOfRangeException">The absolute expiration has passed.</exception>
-    public static Expiration Of(DistributedCacheEntryOptions options, long nowTicks)
+    public static CacheEntryExpiration Of(DistributedCacheEntryOptions options, long nowTicks)
     {
         long untilAbsolute = options.AbsoluteExpiration?.UtcTicks - nowTicks ?? long.MaxValue;
         long lifetime = Math.Min(untilAbsolute, options.AbsoluteExpirationRelativeToNow?.Ticks ?? long.MaxValue);
@@ -69,7 +69,8 @@ internal readonly record struct Expiration(long AbsoluteTicks, long SlidingTicks
 
         // A sliding expiration matters only if it is shorter than the absolute one. Otherwise drop it, to make reads cheaper.
         long sliding = options.SlidingExpiration?.Ticks ?? 0;
-        return new Expiration(lifetime > MaxLifetimeTicks ? long.MaxValue : nowTicks + lifetime, sliding < Math.Min(lifetime, MaxLifetimeTicks) ? sliding : 0);
+        return new CacheEntryExpiration(
+            lifetime > MaxLifetimeTicks ? long.MaxValue : nowTicks + lifetime, sliding < Math.Min(lifetime, MaxLifetimeTicks) ? sliding : 0);
     }
 
     /// <summary>The TTL for the entry's keys; null for none. The TTL only reclaims space, because readers enforce the expiration.</summary>

@@ -5,7 +5,7 @@ namespace RaftStore.Caching;
 /// <summary>Watches the cache's keys in the store, and invalidates the local copies of those that change. It never writes to the store.</summary>
 /// <remarks>The watch on entries omits values, so this instance's own writes also evict its copies. This costs one read, but clears any stale copy from a
 /// concurrent read. The watch on tags includes values, to skip this instance's own removals: replaying them would hide newer entries.</remarks>
-internal sealed class InvalidationWatcher(RaftStoreCache cache, LocalCopies copies, CancellationToken stopping)
+internal sealed class InvalidationWatcher(RaftStoreCache cache, LocalCacheInvalidator copies, CancellationToken stopping)
 {
     /// <summary>The delay after a watch fails. The client retries outages itself, so such errors (a missing permission, say) need an operator.</summary>
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(2);
@@ -13,7 +13,7 @@ internal sealed class InvalidationWatcher(RaftStoreCache cache, LocalCopies copi
     /// <summary>Runs until it is stopped or the client is disposed of. Never throws.</summary>
     public Task RunAsync() => Task.WhenAll(
         WatchAsync(cache.Keys.Range(""), keysOnly: true, OnEntryChangedAsync),
-        WatchAsync(cache.Keys.Range(HybridPayload.TagKeyPrefix), keysOnly: false, OnTagChangedAsync));
+        WatchAsync(cache.Keys.Range(HybridCachePayloadHeader.TagKeyPrefix), keysOnly: false, OnTagChangedAsync));
 
     private async Task WatchAsync(KeyRange range, bool keysOnly, Func<StoreEntry, Task> onChanged)
     {
@@ -66,5 +66,5 @@ internal sealed class InvalidationWatcher(RaftStoreCache cache, LocalCopies copi
     }
 
     private Task OnTagChangedAsync(StoreEntry tag) => CacheEntry.Decode(tag.Value) is { } removal && removal.Writer != cache.WriterId
-        ? copies.InvalidateTagAsync(cache.Keys.CacheKey(tag.Key)[HybridPayload.TagKeyPrefix.Length..]) : Task.CompletedTask;
+        ? copies.InvalidateTagAsync(cache.Keys.CacheKey(tag.Key)[HybridCachePayloadHeader.TagKeyPrefix.Length..]) : Task.CompletedTask;
 }

@@ -6,11 +6,11 @@ using RaftStore.Client;
 namespace RaftStore.Caching;
 
 /// <summary>The distributed cache. Thread-safe.</summary>
-/// <remarks>HybridCache uses only the asynchronous buffer methods, so only those look for a <see cref="HybridPayload"/>.</remarks>
+/// <remarks>HybridCache uses only the asynchronous buffer methods, so only those look for a <see cref="HybridCachePayloadHeader"/>.</remarks>
 [SuppressMessage("Usage", "VSTHRD002", Justification = "The interface has synchronous methods. No await below them captures a synchronization context.")]
 internal sealed class RaftStoreCache : IBufferDistributedCache
 {
-    private readonly EntryStore _store;
+    private readonly CacheEntryStore _store;
     private readonly WriteQueue _writes;
     private readonly int _maxEntryBytes;
 
@@ -19,7 +19,7 @@ internal sealed class RaftStoreCache : IBufferDistributedCache
         Client = client;
         Telemetry = telemetry;
         Keys = new CacheKeys(options.KeyPrefix);
-        _store = new EntryStore(client, Keys, clock);
+        _store = new CacheEntryStore(client, Keys, clock);
         _writes = new WriteQueue(clock);
         _maxEntryBytes = options.MaxEntryBytes;
     }
@@ -105,13 +105,14 @@ internal sealed class RaftStoreCache : IBufferDistributedCache
     /// <summary>Checks the entry's tags in the store. HybridCache's own check reads each tag only once, and does not wait for the wildcard tag.</summary>
     private async Task<bool> IsRemovedByTagAsync(string key, CacheEntry entry, CancellationToken token)
     {
-        if (HybridPayload.Parse(key, entry.Value) is not { } payload)
+        if (HybridCachePayloadHeader.Parse(key, entry.Value) is not { } payload)
         {
             return false;
         }
 
         CacheEntry?[] removals = await Task.WhenAll(
-            payload.Tags.Append(HybridPayload.WildcardTag).Select(tag => ReadAsync("get", HybridPayload.TagKeyPrefix + tag, token))).ConfigureAwait(false);
+            payload.Tags.Append(HybridCachePayloadHeader.WildcardTag)
+                .Select(tag => ReadAsync("get", HybridCachePayloadHeader.TagKeyPrefix + tag, token))).ConfigureAwait(false);
         return Array.Exists(removals, removal => removal is { } found && payload.IsRemovedBy(found.Value));
     }
 
@@ -134,11 +135,11 @@ internal sealed class RaftStoreCache : IBufferDistributedCache
         }
 
         long nowTicks = _store.NowTicks;
-        Expiration expiration = Expiration.Of(options, nowTicks);
+        CacheEntryExpiration expiration = CacheEntryExpiration.Of(options, nowTicks);
         byte[] entry = CacheEntry.Encode(WriterId, expiration, value);
 
         // GetOrCreateAsync writes in the background, so its caller's next write may arrive first. The payload's creation time restores the order.
-        long? beganTicks = mayBeHybrid ? HybridPayload.Parse(key, entry.AsMemory(CacheEntry.HeaderBytes))?.CreatedTicks : null;
+        long? beganTicks = mayBeHybrid ? HybridCachePayloadHeader.Parse(key, entry.AsMemory(CacheEntry.HeaderBytes))?.CreatedTicks : null;
         await EnqueueAsync("set", entryKey, () => _store.WriteAsync(entryKey, entry, expiration, nowTicks), beganTicks, token).ConfigureAwait(false);
     }
 

@@ -22,7 +22,7 @@ public static class RaftStoreCacheExtensions
     {
         ArgumentNullException.ThrowIfNull(services);
         services.AddOptions<RaftStoreCacheOptions>().Configure(options => configure?.Invoke(options)).ValidateOnStart();
-        services.TryAddEnumerable(ServiceDescriptor.Singleton<IValidateOptions<RaftStoreCacheOptions>, RaftStoreCacheOptions.Validator>());
+        services.TryAddEnumerable(ServiceDescriptor.Singleton<IValidateOptions<RaftStoreCacheOptions>, RaftStoreCacheOptions.OptionsValidator>());
         services.TryAddSingleton<CacheTelemetry>();
         services.TryAddSingleton(provider =>
         {

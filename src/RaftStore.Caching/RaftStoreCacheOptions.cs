@@ -26,7 +26,7 @@ public sealed class RaftStoreCacheOptions
         : MaxEntryBytes <= CacheEntry.HeaderBytes ? $"{nameof(MaxEntryBytes)} must be more than {CacheEntry.HeaderBytes}"
         : null;
 
-    internal sealed class Validator(IServiceProvider services) : IValidateOptions<RaftStoreCacheOptions>
+    internal sealed class OptionsValidator(IServiceProvider services) : IValidateOptions<RaftStoreCacheOptions>
     {
         public ValidateOptionsResult Validate(string? name, RaftStoreCacheOptions options)
         {

@@ -7,7 +7,7 @@ namespace RaftStore.Caching;
 internal sealed class WatchedHybridCache : HybridCache, IDisposable
 {
     private readonly HybridCache _inner;
-    private readonly LocalCopies _copies;
+    private readonly LocalCacheInvalidator _copies;
 
     // The source has no timer, so it needs no disposal.
     private readonly CancellationTokenSource _stopping = new();
@@ -15,7 +15,7 @@ internal sealed class WatchedHybridCache : HybridCache, IDisposable
     public WatchedHybridCache(HybridCache inner, IMemoryCache memory, RaftStoreCache cache)
     {
         _inner = inner;
-        _copies = new LocalCopies(inner, memory, cache);
+        _copies = new LocalCacheInvalidator(inner, memory, cache);
         cache.NotifiesEveryRemoval = true;
 
         // The watches outlive the request that first needs the cache, so they must not keep its trace or its log scopes.

@@ -12,7 +12,7 @@ internal sealed class WriteQueue(TimeProvider clock)
     private const int MaxRecentKeys = 10_000;
 
     private readonly object _gate = new();
-    private readonly Dictionary<string, Write> _lastWrites = [];
+    private readonly Dictionary<string, QueuedWrite> _lastWrites = [];
 
     // The time of each key's newest write, in two generations. When the recent generation is full, it replaces the previous generation.
     private Dictionary<string, long> _recentTicks = [];
@@ -22,8 +22,8 @@ internal sealed class WriteQueue(TimeProvider clock)
     /// <param name="beganTicks">When the caller's operation began, in UTC ticks; null means now. The write is skipped if a newer write was queued.</param>
     public Task EnqueueAsync(string key, Func<Task> send, long? beganTicks)
     {
-        Write? previous;
-        Write write;
+        QueuedWrite? previous;
+        QueuedWrite write;
         lock (_gate)
         {
             _lastWrites.TryGetValue(key, out previous);
@@ -38,7 +38,7 @@ internal sealed class WriteQueue(TimeProvider clock)
                 return previous.Done.Task;
             }
 
-            _lastWrites[key] = write = new Write { Send = send };
+            _lastWrites[key] = write = new QueuedWrite { Send = send };
         }
 
         _ = RunAsync(key, write, previous?.Done.Task ?? Task.CompletedTask);
@@ -76,7 +76,7 @@ internal sealed class WriteQueue(TimeProvider clock)
         return true;
     }
 
-    private async Task RunAsync(string key, Write write, Task previous)
+    private async Task RunAsync(string key, QueuedWrite write, Task previous)
     {
         await previous.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         lock (_gate)
@@ -104,7 +104,7 @@ internal sealed class WriteQueue(TimeProvider clock)
         }
     }
 
-    private sealed class Write
+    private sealed class QueuedWrite
     {
         public required Func<Task> Send { get; set; }
 

@@ -5,7 +5,7 @@ using System.Text.Json.Serialization.Metadata;
 namespace RaftStore.Client;
 
 /// <summary>The response of one node.</summary>
-internal sealed class ApiResponse(Call call, NodeEndpoint node, HttpResponseMessage message, byte[] body)
+internal sealed class ApiResponse(ClientCall call, NodeEndpoint node, HttpResponseMessage message, byte[] body)
 {
     /// <summary>In a response, this header holds the node's cluster id. In a request, it holds the id of the intended cluster.</summary>
     public const string ClusterHeader = "RaftStore-Cluster";

@@ -3,7 +3,7 @@ namespace RaftStore.Client;
 /// <summary>Pins this client to one cluster. Requests carry the cluster id, unless they target a specific node. Nodes refuse a mismatched id. If no id is
 /// configured, the client first asks every endpoint for its cluster id, because the endpoints may belong to different clusters.</summary>
 /// <remarks>Thread-safe.</remarks>
-internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transport, EndpointSet endpoints, AttemptMonitor monitor)
+internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transport, EndpointSet endpoints, AttemptTimeoutMonitor monitor)
 {
     /// <summary>How long to wait for the other endpoints once one has responded. Limits the delay that a hanging node adds to the first request.</summary>
     private static readonly TimeSpan TimeoutAfterFirst = TimeSpan.FromMilliseconds(500);
@@ -11,10 +11,10 @@ internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transp
     private readonly object _gate = new();
     private readonly NodeEndpoint[] _seeds = endpoints.All;
     private volatile bool _isVerified = context.Options.ClusterId is not null || endpoints.All.Length == 1;
-    private Task<AllowedRequests>? _comparison;
+    private Task<ClusterIdVerdict>? _comparison;
 
     /// <summary>The result of comparing the endpoints' cluster ids: which requests may be sent.</summary>
-    private enum AllowedRequests
+    private enum ClusterIdVerdict
     {
         /// <summary>Any request.</summary>
         All,
@@ -31,22 +31,22 @@ internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transp
 
     /// <summary>Waits until the cluster id is verified, or until it is clear that no node responds.</summary>
     /// <exception cref="RaftStoreException">The endpoints belong to more than one cluster, or may do so; nothing was sent.</exception>
-    public async Task VerifyAsync(Call call, CancellationToken cancellationToken)
+    public async Task VerifyAsync(ClientCall call, CancellationToken cancellationToken)
     {
         bool isAmbiguous = false;
         try
         {
             while (!_isVerified)
             {
-                Task<AllowedRequests> comparison;
+                Task<ClusterIdVerdict> comparison;
                 lock (_gate)
                 {
                     // All waiting requests share one comparison of the cluster ids. If the comparison is inconclusive, the next request starts a new one.
                     comparison = _comparison = _comparison is { IsCompleted: false } running ? running : CompareAsync(call.Authorization);
                 }
 
-                AllowedRequests allowed = await comparison.WaitAsync(cancellationToken).ConfigureAwait(false);
-                if (allowed == AllowedRequests.All || (allowed == AllowedRequests.Reads && !call.Request.IsWrite))
+                ClusterIdVerdict allowed = await comparison.WaitAsync(cancellationToken).ConfigureAwait(false);
+                if (allowed == ClusterIdVerdict.All || (allowed == ClusterIdVerdict.Reads && !call.Request.IsWrite))
                 {
                     return;
                 }
@@ -63,7 +63,7 @@ internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transp
         }
     }
 
-    private async Task<AllowedRequests> CompareAsync(string? authorization)
+    private async Task<ClusterIdVerdict> CompareAsync(string? authorization)
     {
         using CancellationTokenSource limit = new(context.Options.ConnectTimeout + TimeoutAfterFirst, context.Options.TimeProvider);
         (Uri Endpoint, string? Id)[] asked = await Task.WhenAll(_seeds.Select(async node =>
@@ -90,7 +90,7 @@ internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transp
         ILookup<string, Uri> clusters = asked.Where(one => one.Id is not null).ToLookup(one => one.Id!, one => one.Endpoint);
         if (clusters.Count == 0)
         {
-            return AllowedRequests.All;
+            return ClusterIdVerdict.All;
         }
 
         string id = transport.ClusterId ?? clusters.First().Key;
@@ -103,9 +103,9 @@ internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transp
         }
 
         Uri[] silent = [.. asked.Where(one => one.Id is null).Select(one => one.Endpoint)];
-        AllowedRequests allowed = silent.Length * 2 >= _seeds.Length && !context.Options.EndpointsAreGuesses
-            ? await CheckSilentEndpointsAsync(silent, [.. clusters[id]], id, authorization).ConfigureAwait(false) : AllowedRequests.All;
-        if (allowed == AllowedRequests.All)
+        ClusterIdVerdict allowed = silent.Length * 2 >= _seeds.Length && !context.Options.EndpointsAreGuesses
+            ? await CheckSilentEndpointsAsync(silent, [.. clusters[id]], id, authorization).ConfigureAwait(false) : ClusterIdVerdict.All;
+        if (allowed == ClusterIdVerdict.All)
         {
             transport.Learn(id);
             _isVerified = true;
@@ -116,13 +116,13 @@ internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transp
 
     /// <summary>Throws if at least half of the endpoints are both unreachable and missing from the member list. The responding nodes then probably belong to
     /// the wrong cluster.</summary>
-    private async Task<AllowedRequests> CheckSilentEndpointsAsync(Uri[] silent, Uri[] responding, string id, string? authorization)
+    private async Task<ClusterIdVerdict> CheckSilentEndpointsAsync(Uri[] silent, Uri[] responding, string id, string? authorization)
     {
         using CancellationTokenSource limit = new(context.Options.ConnectTimeout, context.Options.TimeProvider);
         NodeEndpoint node = _seeds.First(seed => seed.Address == responding[0]);
         if ((await RequestAsync(node, "/v1/cluster", authorization, limit.Token).ConfigureAwait(false)).Response is not { IsSuccess: true } response)
         {
-            return AllowedRequests.All;
+            return ClusterIdVerdict.All;
         }
 
         ClusterStatus cluster = response.Read(ApiJson.Default.ClusterStatus);
@@ -132,15 +132,15 @@ internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transp
         // Skip the check if the endpoints differ from the addresses in the member list, as they do behind a proxy.
         if (nonMembers.Length * 2 < _seeds.Length || !responding.All(endpoint => members.Contains(AddressOf(endpoint))))
         {
-            return AllowedRequests.All;
+            return ClusterIdVerdict.All;
         }
 
         // A node that has just started does not know all members' client addresses yet, so some unresponsive endpoints may belong to members.
         int withoutAddress = cluster.Members.Count(member => string.IsNullOrEmpty(member.Client));
         if ((nonMembers.Length - withoutAddress) * 2 < _seeds.Length)
         {
-            return responding.Length * 2 > cluster.Members.Count ? AllowedRequests.All
-                : string.IsNullOrEmpty(cluster.Leader) ? AllowedRequests.Reads : AllowedRequests.Nothing;
+            return responding.Length * 2 > cluster.Members.Count ? ClusterIdVerdict.All
+                : string.IsNullOrEmpty(cluster.Leader) ? ClusterIdVerdict.Reads : ClusterIdVerdict.Nothing;
         }
 
         throw Refuse(
@@ -150,7 +150,7 @@ internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transp
 
     private ValueTask<AttemptResult> RequestAsync(NodeEndpoint node, string target, string? authorization, CancellationToken limit)
     {
-        Call call = new(ApiRequest.Get(target) with { OnlyEndpoint = node.Address }, TimeSpan.MaxValue, limit) { Authorization = authorization };
+        ClientCall call = new(ApiRequest.Get(target) with { OnlyEndpoint = node.Address }, TimeSpan.MaxValue, limit) { Authorization = authorization };
         return transport.SendAsync(node, monitor.Begin(call, node: null, call.Deadline));
     }
 

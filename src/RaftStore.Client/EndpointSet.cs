@@ -24,7 +24,7 @@ internal sealed class EndpointSet(ClientContext context)
     /// <summary>The user's endpoints, then the advertised ones. The array is replaced, never changed.</summary>
     public NodeEndpoint[] All { get; private set; } = [.. context.Options.Endpoints.Distinct().Select(address => new NodeEndpoint(address, isSeed: true))];
 
-    public NearbyNodes Nearby { get; } = new(context);
+    public ZoneAwareNodeSelector Nearby { get; } = new(context);
 
     public RaftStoreConnectionState State { get; private set; }
 
@@ -74,7 +74,7 @@ internal sealed class EndpointSet(ClientContext context)
         HasHealthyNode ? node.IsHealthy || (node.IsReachable && !request.PrefersLeader) : node.IsVerified;
 
     /// <summary>The position in <paramref name="nodes"/> of the best node for a retry: another nearby node, or else the leader. -1 if there is none.</summary>
-    public int IndexOfBest(NodeEndpoint[] nodes, Call call) => Array.IndexOf(nodes, Nearby.Take(call.Request, call.Node) ?? _leader);
+    public int IndexOfBest(NodeEndpoint[] nodes, ClientCall call) => Array.IndexOf(nodes, Nearby.Take(call.Request, call.Node) ?? _leader);
 
     /// <summary>Closes a node's breaker, and remembers which leader it reported.</summary>
     public void Observe(NodeEndpoint node, ApiResponse response) =>
@@ -150,7 +150,7 @@ internal sealed class EndpointSet(ClientContext context)
         }
     }
 
-    /// <inheritdoc cref="NearbyNodes.SetMembers"/>
+    /// <inheritdoc cref="ZoneAwareNodeSelector.SetMembers"/>
     public bool SetMembers(IEnumerable<ClusterMember> members)
     {
         lock (_gate)

@@ -48,7 +48,7 @@ internal sealed class FailedAttempts
     }
 
     /// <summary>Creates the exception for a call that will not be retried. The outcome is "not applied", unless a write attempt may have succeeded.</summary>
-    public RaftStoreException GiveUp(Call call)
+    public RaftStoreException GiveUp(ClientCall call)
     {
         if (call.Outcome == WriteOutcome.NotApplied && _lastResponse is { } response)
         {

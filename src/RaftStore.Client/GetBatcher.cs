@@ -42,7 +42,7 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
         StoreEntry? entry = null;
         try
         {
-            return entry = await send(key, ClientContext.Max(Left(startedAt), AttemptMonitor.Tick), caller).ConfigureAwait(false);
+            return entry = await send(key, ClientContext.Max(Left(startedAt), AttemptTimeoutMonitor.Tick), caller).ConfigureAwait(false);
         }
         finally
         {
@@ -68,7 +68,7 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
             }
 
             // Bypass the queue if the key is unsuitable, the queue is full, batching is paused, or the requests in flight have stalled.
-            if (key.Length is 0 or > MaxItemBytes || _queue.Count == MaxKeys || now < _pausedUntil || now - _sentAt > AttemptMonitor.StallTime)
+            if (key.Length is 0 or > MaxItemBytes || _queue.Count == MaxKeys || now < _pausedUntil || now - _sentAt > AttemptTimeoutMonitor.StallTime)
             {
                 return null;
             }

@@ -3,7 +3,7 @@ namespace RaftStore.Client;
 /// <summary>A lease that this process renews: a plain lease, or a claim on a lock. Local expiry applies only after <see cref="TryActivateAsync"/>. Until then,
 /// no caller relies on the lease, so only the server decides when it has ended.</summary>
 /// <remarks>Thread-safe. The TTL is counted from when a renewal was sent, because the server cannot have applied the renewal earlier.</remarks>
-internal sealed class HeldLease : ILeaseHandle, IAbandonable
+internal sealed class HeldLease : ILeaseHandle, IAbandonableHandle
 {
     /// <summary>The fraction of the TTL by which a lease is reported lost early. It covers clock drift, and gives the holder time to stop.</summary>
     private const double Margin = 0.05;

@@ -48,9 +48,9 @@ internal sealed class HttpTransport : IDisposable
 
     /// <summary>Sends the request once, and ends the attempt unless the response is a stream. Errors are returned, not thrown.</summary>
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    public async ValueTask<AttemptResult> SendAsync(NodeEndpoint node, Attempt attempt)
+    public async ValueTask<AttemptResult> SendAsync(NodeEndpoint node, CallAttempt attempt)
     {
-        Call call = attempt.Call;
+        ClientCall call = attempt.Call;
         ApiRequest request = call.Request;
         SendTrackingContent? content = request.IsWrite || !request.Body.IsEmpty ? new SendTrackingContent(request.Body) : null;
         HttpResponseMessage? message = null;
@@ -120,7 +120,7 @@ internal sealed class HttpTransport : IDisposable
     }
 
     /// <summary>Tries HTTP/2 first. Without TLS the protocol cannot be negotiated, so this falls back to HTTP/1.1 if HTTP/2 fails on a new endpoint.</summary>
-    private async Task<HttpResponseMessage> SendMultiplexedAsync(NodeEndpoint node, Attempt attempt)
+    private async Task<HttpResponseMessage> SendMultiplexedAsync(NodeEndpoint node, CallAttempt attempt)
     {
         HttpMessageInvoker http = (attempt.Call.Request.IsLongRunning ? attempt.Pool = EnterPool() : _control).Http;
         if (_context.Options.UseHttp2 && node.SpeaksHttp2 != false)
@@ -160,7 +160,7 @@ internal sealed class HttpTransport : IDisposable
         }
     }
 
-    private HttpRequestMessage Create(NodeEndpoint node, Call call, HttpContent? content)
+    private HttpRequestMessage Create(NodeEndpoint node, ClientCall call, HttpContent? content)
     {
         ApiRequest request = call.Request;
         HttpRequestMessage message = new(request.Method, new Uri(node.Origin + request.Target, AsWritten)) { Content = content };

@@ -12,13 +12,13 @@ internal sealed class KeyUpdater
 
     private static readonly ConditionalWeakTable<IRaftStoreClient, KeyUpdater> OfClient = [];
 
-    private readonly Dictionary<StoreBytes, Turns> _turns = [];
+    private readonly Dictionary<StoreBytes, KeySemaphore> _turns = [];
 
     public static async Task<StoreEntry> UpdateAsync(
         IRaftStoreClient client, StoreBytes key, Func<StoreEntry?, StoreBytes> update, Fence? fence, CancellationToken caller)
     {
         KeyUpdater updater = OfClient.GetValue(client, static _ => new());
-        Turns turns = updater.Join(key);
+        KeySemaphore turns = updater.Join(key);
         bool hasTurn = false;
         try
         {
@@ -37,7 +37,7 @@ internal sealed class KeyUpdater
         }
     }
 
-    private static async Task<bool> WaitAsync(Turns turns, CancellationToken caller)
+    private static async Task<bool> WaitAsync(KeySemaphore turns, CancellationToken caller)
     {
         try
         {
@@ -66,11 +66,11 @@ internal sealed class KeyUpdater
         };
     }
 
-    private Turns Join(StoreBytes key)
+    private KeySemaphore Join(StoreBytes key)
     {
         lock (_turns)
         {
-            if (!_turns.TryGetValue(key, out Turns? turns))
+            if (!_turns.TryGetValue(key, out KeySemaphore? turns))
             {
                 // The key is copied, because the entry may outlive this call.
                 _turns.Add(key.ToArray(), turns = new());
@@ -81,7 +81,7 @@ internal sealed class KeyUpdater
         }
     }
 
-    private void Leave(StoreBytes key, Turns turns, bool hasTurn)
+    private void Leave(StoreBytes key, KeySemaphore turns, bool hasTurn)
     {
         if (hasTurn)
         {
@@ -97,7 +97,7 @@ internal sealed class KeyUpdater
         }
     }
 
-    private sealed class Turns() : SemaphoreSlim(1)
+    private sealed class KeySemaphore() : SemaphoreSlim(1)
     {
         public int Users { get; set; }
     }

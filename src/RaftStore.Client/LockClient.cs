@@ -121,7 +121,7 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
         }
     }
 
-    private sealed class HeldLock(Fence fence, HeldLease lease) : ILockHandle, IAbandonable
+    private sealed class HeldLock(Fence fence, HeldLease lease) : ILockHandle, IAbandonableHandle
     {
         public Fence Fence => fence;
 

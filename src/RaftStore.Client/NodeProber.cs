@@ -3,7 +3,7 @@ namespace RaftStore.Client;
 /// <summary>Probes nodes with <c>GET /livez</c>, beside the callers' requests. The response shows that the node is alive, and names its term and leader. A
 /// probe without a response opens the node's circuit breaker, and a response closes it.</summary>
 /// <remarks><see cref="Run"/> is called by one thread at a time.</remarks>
-internal sealed class NodeProber(ClientContext context, EndpointSet endpoints, HttpTransport transport, AttemptMonitor monitor)
+internal sealed class NodeProber(ClientContext context, EndpointSet endpoints, HttpTransport transport, AttemptTimeoutMonitor monitor)
 {
     /// <summary>A node counts as silent if its probe takes this much longer than twice its previous probe, while another node responds.</summary>
     private static readonly TimeSpan SilenceTime = TimeSpan.FromMilliseconds(250);
@@ -28,14 +28,14 @@ internal sealed class NodeProber(ClientContext context, EndpointSet endpoints, H
     /// <summary>Marks silent nodes, and starts the probes that are due.</summary>
     /// <param name="isStalled">Whether a request is stalled, or something has just failed.</param>
     /// <param name="streaming">The nodes that serve a stream. They are probed, because an idle stream does not reveal a failed node.</param>
-    public ProbeNeed Run(TimeSpan now, bool isStalled, HashSet<NodeEndpoint> streaming)
+    public ProbeUrgency Run(TimeSpan now, bool isStalled, HashSet<NodeEndpoint> streaming)
     {
         NodeEndpoint[] nodes = endpoints.All;
         foreach (NodeEndpoint node in nodes.Where(node => node is { IsProbing: true, IsReachable: true } && node.HeardAt <= node.ProbedAt))
         {
             // Count ticks instead of time, so that a pause of this process is not blamed on the node.
-            node.ProbeWaited += AttemptMonitor.Tick;
-            isStalled |= node.ProbeWaited >= AttemptMonitor.StallTime;
+            node.ProbeWaited += AttemptTimeoutMonitor.Tick;
+            isStalled |= node.ProbeWaited >= AttemptTimeoutMonitor.StallTime;
             if (node.ProbeWaited >= SilenceTime + (2 * node.ProbeTook) && nodes.Any(other => other.IsReachable && other.HeardAt > node.ProbedAt))
             {
                 endpoints.Failed(node, "does not respond");
@@ -43,12 +43,12 @@ internal sealed class NodeProber(ClientContext context, EndpointSet endpoints, H
         }
 
         (_stalledSince, _wasStalled) = (_wasStalled ? _stalledSince : now, isStalled);
-        ProbeNeed need = isStalled ? ProbeNeed.Urgent : ProbeNeed.None;
+        ProbeUrgency need = isStalled ? ProbeUrgency.Urgent : ProbeUrgency.None;
         foreach (NodeEndpoint node in nodes)
         {
             if (IntervalOf(node, now, isStalled, streaming) is { } interval)
             {
-                need = need == ProbeNeed.None ? ProbeNeed.Background : need;
+                need = need == ProbeUrgency.None ? ProbeUrgency.Background : need;
                 if (!node.IsProbing && (node.ProbedAt < TimeSpan.Zero || now - node.ProbedAt >= interval))
                 {
                     (node.ProbedAt, node.ProbeWaited, node.IsProbing) = (now, TimeSpan.Zero, true);
@@ -72,7 +72,7 @@ internal sealed class NodeProber(ClientContext context, EndpointSet endpoints, H
     private async Task ProbeAsync(NodeEndpoint node)
     {
         ApiRequest request = new() { Method = HttpMethod.Get, Target = "/livez", OnlyEndpoint = node.Address, IsBackground = true, IsCleanup = true };
-        Call call = new(request, node.ProbedAt + ProbeTimeout, CancellationToken.None);
+        ClientCall call = new(request, node.ProbedAt + ProbeTimeout, CancellationToken.None);
         AttemptResult result = await transport.SendAsync(node, monitor.Begin(call, node: null, call.Deadline)).ConfigureAwait(false);
 
         // An advertised address may lead anywhere, so it must prove that it belongs to this cluster.
@@ -93,7 +93,7 @@ internal sealed class NodeProber(ClientContext context, EndpointSet endpoints, H
 }
 
 /// <summary>How soon <see cref="NodeProber.Run"/> must be called again.</summary>
-internal enum ProbeNeed
+internal enum ProbeUrgency
 {
     None,
     Background,

@@ -241,7 +241,7 @@ public sealed class RaftStoreClient : IRaftStoreClient
             PrefersLeader = true,
             Body = body,
             Condition = condition.Header,
-            IdempotencyKey = HeaderValues.IdempotencyKey(idempotencyKey),
+            IdempotencyKey = HeaderValueValidator.IdempotencyKey(idempotencyKey),
             Fence = fence ?? _context.Options.Fence,
         };
 

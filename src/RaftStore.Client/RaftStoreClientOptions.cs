@@ -126,8 +126,8 @@ public sealed class RaftStoreClientOptions
         Require((User is null) == (Password is null), "User and Password must be given together.");
         Require(new object?[] { User, Token, CredentialProvider }.Count(given => given is not null) <= 1, "Give one of User, Token and CredentialProvider.");
         _ = FixedCredentials();
-        Require(ClusterId is null || HeaderValues.IsVisibleAscii(ClusterId), "ClusterId must be the id that kvctl status shows.");
-        Require(Zone is null || HeaderValues.IsVisibleAscii(Zone), "Zone must be the name of a zone, as kvctl status shows it, or null.");
+        Require(ClusterId is null || HeaderValueValidator.IsVisibleAscii(ClusterId), "ClusterId must be the id that kvctl status shows.");
+        Require(Zone is null || HeaderValueValidator.IsVisibleAscii(Zone), "Zone must be the name of a zone, as kvctl status shows it, or null.");
         RequireTime(Timeout, nameof(Timeout));
         RequireTime(AttemptTimeout, nameof(AttemptTimeout));
         RequireTime(ConnectTimeout, nameof(ConnectTimeout));

@@ -12,7 +12,7 @@ public sealed class RaftStoreCredentials
 
     /// <summary>A machine token, or the token of a login.</summary>
     /// <exception cref="ArgumentException">The token is empty, or has characters other than visible ASCII.</exception>
-    public static RaftStoreCredentials FromToken(string token) => HeaderValues.IsVisibleAscii(token)
+    public static RaftStoreCredentials FromToken(string token) => HeaderValueValidator.IsVisibleAscii(token)
         ? new($"Bearer {token}") : throw new ArgumentException("Token must consist of visible ASCII characters, without spaces or line breaks.");
 
     /// <summary>A user's name and password. They are sent with every request, so they never expire.</summary>

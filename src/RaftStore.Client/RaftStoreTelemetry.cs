@@ -35,7 +35,7 @@ public static class RaftStoreTelemetry
         : Source.StartActivity(request.Operation, ActivityKind.Client)?.SetTag("db.system.name", "raftstore").SetTag(OperationTag, request.Operation);
 
     /// <param name="error">Null if the request succeeded.</param>
-    internal static void End(Activity? activity, Call call, TimeSpan elapsed, string? error)
+    internal static void End(Activity? activity, ClientCall call, TimeSpan elapsed, string? error)
     {
         KeyValuePair<string, object?> operation = new(OperationTag, call.Request.Operation);
         if (call.Attempts > 1)

@@ -16,10 +16,10 @@ internal sealed class RequestRunner : IAsyncDisposable
 
     private readonly ClientContext _context;
     private readonly HttpTransport _transport;
-    private readonly AttemptMonitor _monitor;
+    private readonly AttemptTimeoutMonitor _monitor;
     private readonly ClusterIdGuard _cluster;
     private readonly CredentialSource _credentials;
-    private readonly SessionSource _sessions;
+    private readonly WriteSessionProvider _sessions;
     private readonly MemberDiscovery? _discovery;
     private readonly object _gate = new();
     private volatile Task _writeBarrier = Task.CompletedTask;
@@ -30,10 +30,10 @@ internal sealed class RequestRunner : IAsyncDisposable
         _context = context;
         Endpoints = new EndpointSet(context);
         _transport = new HttpTransport(context);
-        _monitor = new AttemptMonitor(context, Endpoints, _transport);
+        _monitor = new AttemptTimeoutMonitor(context, Endpoints, _transport);
         _cluster = new ClusterIdGuard(context, _transport, Endpoints, _monitor);
         _credentials = new CredentialSource(context.Options);
-        _sessions = new SessionSource(context, this);
+        _sessions = new WriteSessionProvider(context, this);
         _discovery = context.Options.DiscoverMembers || context.Options.Zone is not null ? new MemberDiscovery(context, this) : null;
         _hasStartedDiscovery = _discovery is null;
         Endpoints.Disturbed += _monitor.Suspect;
@@ -86,7 +86,7 @@ internal sealed class RequestRunner : IAsyncDisposable
 
     /// <summary>Waits before an operation is repeated. The wait ends early if the caller cancels or the client is disposed of.</summary>
     public Task PauseAsync(CancellationToken caller) =>
-        DelayAsync(new Call(ApiRequest.Get(""), TimeSpan.MaxValue, caller), _context.Options.RetryDelay);
+        DelayAsync(new ClientCall(ApiRequest.Get(""), TimeSpan.MaxValue, caller), _context.Options.RetryDelay);
 
     /// <summary>Retries until a node gives a final response: a success, or a refusal that a retry would not change.</summary>
     /// <exception cref="RaftStoreException">There was no final response in time, or the outcome of a write is unknown.</exception>
@@ -99,7 +99,7 @@ internal sealed class RequestRunner : IAsyncDisposable
     public async ValueTask<ApiResponse> RunAsync(ApiRequest request, TimeSpan timeout, CancellationToken caller)
     {
         TimeSpan startedAt = _context.Now;
-        Call call = new(request, startedAt + ClientContext.Min(_context.Options.Timeout, timeout) + request.Wait, caller);
+        ClientCall call = new(request, startedAt + ClientContext.Min(_context.Options.Timeout, timeout) + request.Wait, caller);
         using Activity? activity = RaftStoreTelemetry.Start(request);
         (ApiResponse? response, string? error) = (null, null);
         try
@@ -115,7 +115,7 @@ internal sealed class RequestRunner : IAsyncDisposable
 
                 bool isDirect = request.OnlyEndpoint is not null;
                 NodeEndpoint node = call.Node = isDirect ? new NodeEndpoint(request.OnlyEndpoint!, isSeed: true) : next ?? Endpoints.First(request);
-                Attempt attempt = _monitor.Begin(call, isDirect ? null : node, LimitOf(call, retries));
+                CallAttempt attempt = _monitor.Begin(call, isDirect ? null : node, LimitOf(call, retries));
                 call.Attempts++;
                 AttemptResult result = await _transport.SendAsync(node, attempt).ConfigureAwait(false);
                 Observe(attempt, result);
@@ -152,13 +152,13 @@ internal sealed class RequestRunner : IAsyncDisposable
 
     /// <summary>Whether a retry is useless or unsafe. A 507 is retried if the outcome is unknown: a node with a full disk does not look up an earlier attempt's
     /// result, but another node may find it.</summary>
-    private static bool IsFinal(Call call, ApiResponse response) => response.IsSuccess || (call.MustNotRepeat
+    private static bool IsFinal(ClientCall call, ApiResponse response) => response.IsSuccess || (call.MustNotRepeat
         ? !((response.Status is 429 or 503 || response.IsOfAnotherCluster) && response.Problem.Outcome == "not-applied")
         : !(response.Status is 408 or 429 or (>= 500 and not 507) || response.IsOfAnotherCluster
             || (response.Status == 507 && call.Outcome == WriteOutcome.Unknown)));
 
     /// <summary>Whether to retry with new credentials or a new session. Both defeat deduplication, so a write must be idempotent or not applied.</summary>
-    private bool MayRenew(Call call, ApiResponse response, RetrySchedule? retries) => response.Code switch
+    private bool MayRenew(ClientCall call, ApiResponse response, RetrySchedule? retries) => response.Code switch
     {
         RaftStoreErrorCode.Unauthenticated => _credentials.CanRefresh && !call.Request.IsAnonymous && retries?.HasRefreshedCredentials != true
             && (call.Outcome == WriteOutcome.NotApplied || call.Request.IsRepeatable),
@@ -166,7 +166,7 @@ internal sealed class RequestRunner : IAsyncDisposable
         _ => false,
     };
 
-    private void ThrowIfInterrupted(Call call)
+    private void ThrowIfInterrupted(ClientCall call)
     {
         if (call.Caller.IsCancellationRequested || _monitor.HasEnded(call))
         {
@@ -175,12 +175,12 @@ internal sealed class RequestRunner : IAsyncDisposable
     }
 
     /// <summary>The task that a write must await before its first attempt. A login skips it, because that task may itself be waiting for credentials.</summary>
-    private Task BarrierOf(Call call) => call is { Attempts: 0, Request: { IsWrite: true, IsAnonymous: false } } ? _writeBarrier : Task.CompletedTask;
+    private Task BarrierOf(ClientCall call) => call is { Attempts: 0, Request: { IsWrite: true, IsAnonymous: false } } ? _writeBarrier : Task.CompletedTask;
 
-    private bool NeedsKey(Call call) => call is { IdempotencyKey: null, Request: { IsWrite: true, UsesSession: true } } && _context.Options.ExactlyOnce;
+    private bool NeedsKey(ClientCall call) => call is { IdempotencyKey: null, Request: { IsWrite: true, UsesSession: true } } && _context.Options.ExactlyOnce;
 
     /// <summary>Gives a call its credentials and its idempotency key, if that needs no waiting.</summary>
-    private bool TryPrepare(Call call)
+    private bool TryPrepare(ClientCall call)
     {
         ApiRequest request = call.Request;
         if (!request.IsAnonymous)
@@ -207,12 +207,13 @@ internal sealed class RequestRunner : IAsyncDisposable
     }
 
     /// <summary>Waits for everything that <see cref="TryPrepare"/> found missing.</summary>
-    private async Task PrepareAsync(Call call)
+    private async Task PrepareAsync(ClientCall call)
     {
         Task barrier = BarrierOf(call);
 
         // Wait slightly past the deadline, so that a shared request with the same deadline can report its more specific error.
-        Attempt wait = _monitor.Begin(call, node: null, call.Deadline + (NeedsKey(call) || !barrier.IsCompleted ? 2 * AttemptMonitor.Tick : TimeSpan.Zero));
+        CallAttempt wait = _monitor.Begin(
+            call, node: null, call.Deadline + (NeedsKey(call) || !barrier.IsCompleted ? 2 * AttemptTimeoutMonitor.Tick : TimeSpan.Zero));
         try
         {
             call.Authorization = call.Credentials is { } credentials ? (await credentials.WaitAsync(wait.Token).ConfigureAwait(false))?.Authorization : null;
@@ -245,7 +246,7 @@ internal sealed class RequestRunner : IAsyncDisposable
         }
     }
 
-    private async Task StartDiscoveryAsync(Call call, CancellationToken cancellationToken)
+    private async Task StartDiscoveryAsync(ClientCall call, CancellationToken cancellationToken)
     {
         // A login must not start discovery: discovery needs credentials, and the credential provider may be waiting for this login.
         if (!_hasStartedDiscovery && !call.Request.IsAnonymous)
@@ -259,7 +260,7 @@ internal sealed class RequestRunner : IAsyncDisposable
         }
     }
 
-    private async Task<WriteSession?> OpenSessionAsync(Call call, CancellationToken cancellationToken)
+    private async Task<WriteSession?> OpenSessionAsync(ClientCall call, CancellationToken cancellationToken)
     {
         while (true)
         {
@@ -276,7 +277,7 @@ internal sealed class RequestRunner : IAsyncDisposable
     }
 
     /// <summary>When an attempt times out.</summary>
-    private TimeSpan LimitOf(Call call, RetrySchedule? retries)
+    private TimeSpan LimitOf(ClientCall call, RetrySchedule? retries)
     {
         ApiRequest request = call.Request;
         TimeSpan patience = (ClientContext.Min(_context.Options.AttemptTimeout, request.AttemptTimeout) * (1 << Math.Min(retries?.Timeouts ?? 0, 10)))
@@ -285,7 +286,7 @@ internal sealed class RequestRunner : IAsyncDisposable
     }
 
     /// <summary>Updates the node's circuit breaker. This also happens if the caller has cancelled, so that short deadlines cannot prevent a failover.</summary>
-    private void Observe(Attempt attempt, AttemptResult result)
+    private void Observe(CallAttempt attempt, AttemptResult result)
     {
         if (attempt.Node is not { } node || _monitor.HasEnded(attempt.Call))
         {
@@ -317,9 +318,9 @@ internal sealed class RequestRunner : IAsyncDisposable
 
     /// <summary>Records a failed attempt, and waits until the next one may begin.</summary>
     /// <returns>The next node; null to choose the node as for a first attempt.</returns>
-    private async Task<NodeEndpoint?> RetryAsync(Attempt attempt, AttemptResult result, RetrySchedule retries)
+    private async Task<NodeEndpoint?> RetryAsync(CallAttempt attempt, AttemptResult result, RetrySchedule retries)
     {
-        Call call = attempt.Call;
+        ClientCall call = attempt.Call;
         FailedAttempts failures = call.Failures ??= new FailedAttempts();
         failures.Add(call.Node!.Address, result);
         ThrowIfInterrupted(call);
@@ -353,11 +354,11 @@ internal sealed class RequestRunner : IAsyncDisposable
         return next;
     }
 
-    private async Task DelayAsync(Call call, TimeSpan delay)
+    private async Task DelayAsync(ClientCall call, TimeSpan delay)
     {
         if (delay > TimeSpan.Zero)
         {
-            Attempt wait = _monitor.Begin(call, node: null, call.Deadline);
+            CallAttempt wait = _monitor.Begin(call, node: null, call.Deadline);
             await Task.Delay(delay, _context.Options.TimeProvider, wait.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
             wait.End();
         }

@@ -2,7 +2,7 @@ namespace RaftStore.Client;
 
 /// <summary>The body of a streamed response. A read ends when the node is silent for <see cref="IdleTimeout"/>, or when the attempt is cancelled. The time
 /// between reads does not count, so the caller may be slow.</summary>
-internal sealed class ResponseStream(ClientContext context, Attempt attempt, HttpResponseMessage message, Stream body) : Stream
+internal sealed class ResponseStream(ClientContext context, CallAttempt attempt, HttpResponseMessage message, Stream body) : Stream
 {
     public TimeSpan IdleTimeout { get; set; } = context.Options.Timeout;
 

@@ -2,7 +2,7 @@ namespace RaftStore.Client;
 
 /// <summary>Chooses the node and the delay for each retry of one call. A round tries each usable node once, the best first. A backoff follows.</summary>
 /// <remarks>Not thread-safe.</remarks>
-internal sealed class RetrySchedule(ClientContext context, EndpointSet endpoints, Call call)
+internal sealed class RetrySchedule(ClientContext context, EndpointSet endpoints, ClientCall call)
 {
     /// <summary>The maximum backoff, as a multiple of <see cref="RaftStoreClientOptions.RetryDelay"/>. By default, the maximum is 320 ms.</summary>
     private const int MaxRetryDelayGrowth = 8;

@@ -94,7 +94,7 @@ internal sealed class Watcher(ClientContext context, RequestRunner runner, KeyRa
         ApiRequest request = ApiRequest.Read(target, "watch") with { Stream = StreamKind.Watch, IsMultiplexed = true, Avoids = broken };
         for (TimeSpan since = context.Now; ; await runner.PauseAsync(caller).ConfigureAwait(false))
         {
-            TimeSpan left = ClientContext.Max((options.MaxOutage ?? TimeSpan.MaxValue) - (context.Now - since), AttemptMonitor.StallTime);
+            TimeSpan left = ClientContext.Max((options.MaxOutage ?? TimeSpan.MaxValue) - (context.Now - since), AttemptTimeoutMonitor.StallTime);
             try
             {
                 ApiResponse head = await runner.RunAsync(request, left, caller).ConfigureAwait(false);

@@ -8,7 +8,7 @@ using Microsoft.Extensions.Options;
 
 namespace RaftStore.Configuration;
 
-/// <summary>Makes a host bind its options within a <see cref="ReadScope"/>, and connects each RaftStore source to the host's logger.</summary>
+/// <summary>Makes a host bind its options within a <see cref="ConfigurationReadScope"/>, and connects each RaftStore source to the host's logger.</summary>
 /// <remarks>A configuration builder cannot register services. So this class registers them from the host's HostBuilding diagnostic event, as
 /// <c>WebApplicationFactory</c> does. Hosts without a RaftStore source are left unchanged.</remarks>
 internal sealed class HostIntegration : IObserver<DiagnosticListener>, IObserver<KeyValuePair<string, object?>>
@@ -19,7 +19,7 @@ internal sealed class HostIntegration : IObserver<DiagnosticListener>, IObserver
 
     public static void AddTo(IServiceCollection services)
     {
-        services.AddOptions().AddHostedService<LogConnector>();
+        services.AddOptions().AddHostedService<LoggerAttachmentService>();
         if (services.LastOrDefault(service => service.ServiceType == typeof(IOptionsFactory<>) && !service.IsKeyedService)?.ImplementationType
             == typeof(OptionsFactory<>))
         {
@@ -69,14 +69,14 @@ internal sealed class HostIntegration : IObserver<DiagnosticListener>, IObserver
     {
         T IOptionsFactory<T>.Create(string name)
         {
-            using (ReadScope.Begin())
+            using (ConfigurationReadScope.Begin())
             {
                 return Create(name);
             }
         }
     }
 
-    private sealed class LogConnector(IConfiguration configuration, ILoggerFactory loggers) : IHostedService
+    private sealed class LoggerAttachmentService(IConfiguration configuration, ILoggerFactory loggers) : IHostedService
     {
         public Task StartAsync(CancellationToken cancellationToken)
         {

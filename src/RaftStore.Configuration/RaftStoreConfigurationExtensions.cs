@@ -53,7 +53,7 @@ public static class RaftStoreConfigurationExtensions
     public static T ReadConsistently<T>(this IConfiguration configuration, Func<IConfiguration, T> read)
     {
         ArgumentNullException.ThrowIfNull(read);
-        using (ReadScope.Begin())
+        using (ConfigurationReadScope.Begin())
         {
             return read(configuration);
         }

@@ -22,7 +22,7 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
     private readonly string _prefix;
     private readonly bool _isOptional;
     private readonly RaftStoreClientOptions _clientOptions;
-    private readonly LastGoodCopy? _copy;
+    private readonly ConfigurationCacheFile? _copy;
     private readonly ILogger _log;
     private readonly CancellationTokenSource _disposed = new();
     private readonly TaskCompletionSource _loaded = new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -40,13 +40,13 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
     public RaftStoreConfigurationProvider(string prefix, RaftStoreConfigurationOptions options, RaftStoreClientOptions clientOptions)
     {
         (_prefix, _isOptional, _clientOptions) = (prefix, options.Optional, clientOptions);
-        _copy = options.LastGoodCopyPath is { } path ? new LastGoodCopy(path, prefix, clientOptions) : null;
+        _copy = options.LastGoodCopyPath is { } path ? new ConfigurationCacheFile(path, prefix, clientOptions) : null;
         _log = (clientOptions.LoggerFactory ??= HostLog).CreateLogger(DeferredLogger.Category);
     }
 
     public DeferredLogger HostLog { get; } = new();
 
-    private MemoryConfigurationProvider Values => ReadScope.Pin(this, Volatile.Read(ref _values));
+    private MemoryConfigurationProvider Values => ConfigurationReadScope.Pin(this, Volatile.Read(ref _values));
 
     public override bool TryGet(string key, out string? value) => Values.TryGet(key, out value);
 
@@ -203,7 +203,7 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
 
         try
         {
-            CopyContent copy = _copy?.Load() ?? throw new InvalidDataException("To start while the store is down, set LastGoodCopyPath or Optional.");
+            CachedConfiguration copy = _copy?.Load() ?? throw new InvalidDataException("To start while the store is down, set LastGoodCopyPath or Optional.");
             Volatile.Write(ref _values, Freeze(copy.Values));
             ConfigurationLog.StartedFromCopy(_log, _prefix, copy.Revision, failure);
             _loaded.SetResult();

@@ -66,7 +66,7 @@ internal sealed class RaftStoreXmlRepository(IRaftStoreClient client, string pre
     public bool DeleteElements(Action<IReadOnlyCollection<IDeletableElement>> chooseElements)
     {
         ArgumentNullException.ThrowIfNull(chooseElements);
-        Candidate[] candidates = [.. List().Select(entry => new Candidate(entry))];
+        DeletableKeyElement[] candidates = [.. List().Select(entry => new DeletableKeyElement(entry))];
         chooseElements(candidates);
         return candidates.Where(candidate => candidate.DeletionOrder is not null).OrderBy(candidate => candidate.DeletionOrder).All(candidate =>
         {
@@ -77,7 +77,7 @@ internal sealed class RaftStoreXmlRepository(IRaftStoreClient client, string pre
         });
     }
 
-    private sealed class Candidate(StoreEntry entry) : IDeletableElement
+    private sealed class DeletableKeyElement(StoreEntry entry) : IDeletableElement
     {
         public StoreEntry Entry { get; } = entry;
 

@@ -15,7 +15,8 @@ public static class RaftStoreDistributedLockExtensions
     {
         ArgumentNullException.ThrowIfNull(services);
         services.AddOptions<RaftStoreDistributedLockOptions>().Configure(options => configure?.Invoke(options)).ValidateOnStart();
-        services.TryAddEnumerable(ServiceDescriptor.Singleton<IValidateOptions<RaftStoreDistributedLockOptions>, RaftStoreDistributedLockOptions.Validator>());
+        services.TryAddEnumerable(
+            ServiceDescriptor.Singleton<IValidateOptions<RaftStoreDistributedLockOptions>, RaftStoreDistributedLockOptions.OptionsValidator>());
         services.TryAddSingleton(provider =>
         {
             RaftStoreDistributedLockOptions options = provider.GetRequiredService<IOptions<RaftStoreDistributedLockOptions>>().Value;

@@ -39,7 +39,7 @@ public sealed class RaftStoreDistributedLockOptions
         return error is null ? null : $"{nameof(RaftStoreDistributedLockOptions)}.{error}.";
     }
 
-    internal sealed class Validator(IServiceProvider services) : IValidateOptions<RaftStoreDistributedLockOptions>
+    internal sealed class OptionsValidator(IServiceProvider services) : IValidateOptions<RaftStoreDistributedLockOptions>
     {
         public ValidateOptionsResult Validate(string? name, RaftStoreDistributedLockOptions options)
         {

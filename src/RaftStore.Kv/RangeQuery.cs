@@ -1,7 +1,7 @@
 namespace RaftStore.Kv;
 
 /// <summary>The sort order of a range. Ties are ordered by key.</summary>
-public enum ItemOrder : byte
+public enum RangeSortOrder : byte
 {
     /// <summary>By key, in byte order.</summary>
     Key = 0,
@@ -49,7 +49,7 @@ public readonly record struct RangeQuery(KeyRange Range)
     public bool CountOnly { get; init; }
 
     /// <summary>The order of the items.</summary>
-    public ItemOrder Order { get; init; }
+    public RangeSortOrder Order { get; init; }
 
     /// <summary>True to reverse the order.</summary>
     public bool IsDescending { get; init; }
@@ -61,5 +61,5 @@ public readonly record struct RangeQuery(KeyRange Range)
     public RevisionBounds Modified { get; init; }
 
     /// <summary>True if the query reads the current keys in ascending order without filters, so that a scan can stop at the limit.</summary>
-    public bool IsSimple => Revision == 0 && Order == ItemOrder.Key && !IsDescending && Created == default && Modified == default;
+    public bool IsSimple => Revision == 0 && Order == RangeSortOrder.Key && !IsDescending && Created == default && Modified == default;
 }

@@ -61,7 +61,7 @@ internal static class RangeQueryCodec
     internal static string? Read(ReadOnlySpan<byte> bytes, out RangeQuery query)
     {
         query = default;
-        if (bytes.Length < HeaderBytes || bytes[2] >> OrderShift > (byte)ItemOrder.Value || bytes[3] != 0)
+        if (bytes.Length < HeaderBytes || bytes[2] >> OrderShift > (byte)RangeSortOrder.Value || bytes[3] != 0)
         {
             return FormattableString.Invariant($"a read of {bytes.Length} bytes has flags {bytes[2]} and condition {bytes[3]}");
         }
@@ -85,7 +85,7 @@ internal static class RangeQueryCodec
             Limit = limit,
             KeysOnly = (bytes[2] & KeysOnlyFlag) != 0,
             CountOnly = (bytes[2] & CountOnlyFlag) != 0,
-            Order = (ItemOrder)(bytes[2] >> OrderShift),
+            Order = (RangeSortOrder)(bytes[2] >> OrderShift),
             IsDescending = (bytes[2] & DescendingFlag) != 0,
             Created = new RevisionBounds(NumberAt(bytes, 1), NumberAt(bytes, 2)),
             Modified = new RevisionBounds(NumberAt(bytes, 3), NumberAt(bytes, 4)),

@@ -15,16 +15,16 @@ namespace RaftStore.Orleans;
 internal sealed class ClusteringProviderBuilder : IProviderBuilder<ISiloBuilder>, IProviderBuilder<IClientBuilder>
 {
     public void Configure(ISiloBuilder builder, string? name, IConfigurationSection configurationSection) =>
-        builder.UseRaftStoreClustering(ProviderSection.Read(configurationSection));
+        builder.UseRaftStoreClustering(ProviderConfigSection.Read(configurationSection));
 
     public void Configure(IClientBuilder builder, string? name, IConfigurationSection configurationSection) =>
-        builder.UseRaftStoreClustering(ProviderSection.Read(configurationSection));
+        builder.UseRaftStoreClustering(ProviderConfigSection.Read(configurationSection));
 }
 
 internal sealed class ReminderProviderBuilder : IProviderBuilder<ISiloBuilder>
 {
     public void Configure(ISiloBuilder builder, string? name, IConfigurationSection configurationSection) =>
-        builder.UseRaftStoreReminderService(ProviderSection.Read(configurationSection));
+        builder.UseRaftStoreReminderService(ProviderConfigSection.Read(configurationSection));
 }
 
 internal sealed class GrainStorageProviderBuilder : IProviderBuilder<ISiloBuilder>
@@ -33,7 +33,7 @@ internal sealed class GrainStorageProviderBuilder : IProviderBuilder<ISiloBuilde
 
     public void Configure(ISiloBuilder builder, string? name, IConfigurationSection configurationSection)
     {
-        builder.AddRaftStoreGrainStorage(name!, ProviderSection.Read(configurationSection, SerializerKey));
+        builder.AddRaftStoreGrainStorage(name!, ProviderConfigSection.Read(configurationSection, SerializerKey));
         if (configurationSection[SerializerKey] is { Length: > 0 } key)
         {
             builder.Services.AddOptions<RaftStoreGrainStorageOptions>(name).Configure<IServiceProvider>((options, services) =>
@@ -44,7 +44,7 @@ internal sealed class GrainStorageProviderBuilder : IProviderBuilder<ISiloBuilde
 }
 
 /// <summary>A provider's section of the configuration.</summary>
-internal static class ProviderSection
+internal static class ProviderConfigSection
 {
     /// <summary>The name that all Orleans providers use for the key of their client. Aspire sets it.</summary>
     private const string ServiceKey = "ServiceKey";

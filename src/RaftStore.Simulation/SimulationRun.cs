@@ -26,7 +26,7 @@ internal sealed class SimulationRun : SimulatedWorld
     private readonly DiskFault _disks;
     private readonly MessageFault _messageFault;
     private readonly SlowLeaderFault _slowLeader;
-    private readonly DamageInvariants _damage;
+    private readonly DiskDamageInvariants _damage;
     private readonly StaleDiskInvariants _olderCopies;
 
     // Null if the run uses a static list of initial members.
@@ -45,7 +45,7 @@ internal sealed class SimulationRun : SimulatedWorld
         _disks = new DiskFault(this, _membership, _invariants);
         _messageFault = new MessageFault(this);
         _slowLeader = new SlowLeaderFault(this);
-        _damage = new DamageInvariants(this);
+        _damage = new DiskDamageInvariants(this);
         _olderCopies = new StaleDiskInvariants(this);
         Network.Sent = _invariants.FrameSent;
         if (profile.Discovery is { } hindered)

@@ -7,7 +7,7 @@ namespace RaftStore.Testing;
 /// <remarks>An attached client uses the link for all connections, including those to nodes that it discovers later. Other clients are not affected.</remarks>
 public sealed class RaftStoreTestLink
 {
-    private readonly Valve _valve = new();
+    private readonly TrafficGate _trafficGate = new();
     private readonly CancellationToken _clusterDisposed;
 
     internal RaftStoreTestLink(CancellationToken clusterDisposed) => _clusterDisposed = clusterDisposed;
@@ -20,14 +20,15 @@ public sealed class RaftStoreTestLink
         Func<SocketsHttpHandler, HttpMessageHandler>? earlier = options.ConfigureHandler;
         options.ConfigureHandler = handler =>
         {
-            handler.ConnectCallback = (context, cancellationToken) => new(Relay.ConnectAsync(context.DnsEndPoint, _valve, _clusterDisposed, cancellationToken));
+            handler.ConnectCallback = (context, cancellationToken) =>
+                new(TcpRelay.ConnectAsync(context.DnsEndPoint, _trafficGate, _clusterDisposed, cancellationToken));
             return earlier?.Invoke(handler) ?? handler;
         };
     }
 
     /// <summary>Stops all traffic, like a network that drops packets: open connections stay silent, and new ones time out.</summary>
-    public void Cut() => _valve.Close();
+    public void Cut() => _trafficGate.Close();
 
     /// <summary>Ends the cut. As with TCP, bytes that were sent during the cut now arrive.</summary>
-    public void Restore() => _valve.Open();
+    public void Restore() => _trafficGate.Open();
 }

@@ -18,8 +18,8 @@ public sealed class RaftStoreTestNode
     private readonly RaftStoreTestCluster _cluster;
     private readonly RaftStoreServerOptions _options;
     private readonly IPEndPoint _clientAddress;
-    private readonly Valve _valve = new();
-    private volatile Instance? _instance;
+    private readonly TrafficGate _trafficGate = new();
+    private volatile RunningServer? _instance;
 
     internal RaftStoreTestNode(
         RaftStoreTestCluster cluster, string name, string? zone, IPEndPoint clientAddress, IReadOnlyDictionary<string, string> members,
@@ -55,7 +55,7 @@ public sealed class RaftStoreTestNode
     /// <summary>True once this node has applied the zone of every member.</summary>
     internal bool KnowsAllZones => _instance?.Host.Replica?.Status.AppliedConfiguration.Members.All(member => member.Zone.Length > 0) == true;
 
-    internal bool IsFrozen => _valve.IsClosed;
+    internal bool IsFrozen => _trafficGate.IsClosed;
 
     /// <summary>Ends the node like a crash: its connections close, requests get no response, and leadership is not transferred. New connections are
     /// refused. Does nothing if the node is down.</summary>
@@ -80,14 +80,14 @@ public sealed class RaftStoreTestNode
     public void Freeze()
     {
         _ = Running;
-        _valve.Close();
+        _trafficGate.Close();
         _cluster.ApplyFaults();
     }
 
     /// <summary>Ends <see cref="Freeze"/>. The node then receives the requests that clients sent meanwhile.</summary>
     public void Resume()
     {
-        _valve.Open();
+        _trafficGate.Open();
         _cluster.ApplyFaults();
     }
 
@@ -100,15 +100,15 @@ public sealed class RaftStoreTestNode
     /// <summary>The node's name.</summary>
     public override string ToString() => Name;
 
-    private Instance Running => _instance ?? throw new InvalidOperationException($"The node {Name} is down: call RestartAsync first.");
+    private RunningServer Running => _instance ?? throw new InvalidOperationException($"The node {Name} is down: call RestartAsync first.");
 
     internal async Task StartAsync(CancellationToken cancellationToken)
     {
         RaftStoreServer server = await RaftStoreServer.StartAsync(_options, cancellationToken).ConfigureAwait(false);
         try
         {
-            Relay relay = new(_clientAddress, new IPEndPoint(IPAddress.Loopback, server.ClientUrls[0].Port), _valve);
-            _instance = new Instance(server, server.Services.GetRequiredService<NodeHost>(), relay);
+            TcpRelay relay = new(_clientAddress, new IPEndPoint(IPAddress.Loopback, server.ClientUrls[0].Port), _trafficGate);
+            _instance = new RunningServer(server, server.Services.GetRequiredService<NodeHost>(), relay);
         }
         catch
         {
@@ -161,5 +161,5 @@ public sealed class RaftStoreTestNode
     }
 
     /// <summary>One run of the node, from a start to its end. Clients reach the server only through the relay.</summary>
-    private sealed record Instance(RaftStoreServer Server, NodeHost Host, Relay Relay);
+    private sealed record RunningServer(RaftStoreServer Server, NodeHost Host, TcpRelay Relay);
 }

@@ -143,7 +143,7 @@ internal sealed class HistoryCheck
             return;
         }
 
-        SearchProblem problem = SearchProblem.Of(facts, facts.Events);
+        LinearizationProblem problem = LinearizationProblem.Of(facts, facts.Events);
         _pruned += problem.Pruned;
         if (problem.ShowsTheFuture)
         {

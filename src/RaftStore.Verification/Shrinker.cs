@@ -130,7 +130,7 @@ internal sealed class Shrinker(string key, CheckOptions options)
             return true;
         }
 
-        SearchProblem problem = SearchProblem.Of(facts, facts.Events);
+        LinearizationProblem problem = LinearizationProblem.Of(facts, facts.Events);
         if (problem.ShowsTheFuture)
         {
             reason = "a response shows something that had not been sent yet";

@@ -117,7 +117,7 @@ public sealed class WriteRetryTests
         FailedAttempts log = new();
         log.Add(new Uri("http://127.0.0.1"), new(new SocketException((int)SocketError.ConnectionRefused), mayHaveBeenSent: false, timedOut: false));
 
-        Assert.Equal("127.0.0.1:80 refused the connection", log.GiveUp(new Call(ApiRequest.Get("/"), default, default)).Message);
+        Assert.Equal("127.0.0.1:80 refused the connection", log.GiveUp(new ClientCall(ApiRequest.Get("/"), default, default)).Message);
     }
 
     [Fact]

@@ -201,18 +201,18 @@ public sealed class KvStoreModelTests
         List<KvItem> all = view.List(query.Range, query.Revision, int.MaxValue, reverse: false).Items;
         query = query with { Limit = limit, Created = new RevisionBounds(query.Revision / 4, 0), Modified = new RevisionBounds(0, query.Revision - 1) };
         KvItem[] allowed = [.. all.Where(item => item.CreateRevision >= query.Revision / 4 && item.ModRevision < query.Revision)];
-        foreach (ItemOrder order in Enum.GetValues<ItemOrder>())
+        foreach (RangeSortOrder order in Enum.GetValues<RangeSortOrder>())
         {
             IComparable Place(KvItem item) => order switch
             {
-                ItemOrder.Key => 0,
-                ItemOrder.Version => item.Version,
-                ItemOrder.CreateRevision => item.CreateRevision,
-                ItemOrder.ModRevision => item.ModRevision,
+                RangeSortOrder.Key => 0,
+                RangeSortOrder.Version => item.Version,
+                RangeSortOrder.CreateRevision => item.CreateRevision,
+                RangeSortOrder.ModRevision => item.ModRevision,
                 _ => Convert.ToHexString(item.Value.Span),
             };
             KvItem[] rising = [.. allowed.OrderBy(Place)];
-            KvItem[] falling = order == ItemOrder.Key ? [.. allowed.Reverse()] : [.. allowed.OrderByDescending(Place)];
+            KvItem[] falling = order == RangeSortOrder.Key ? [.. allowed.Reverse()] : [.. allowed.OrderByDescending(Place)];
             foreach ((bool isDescending, KvItem[] expected) in new[] { (false, rising), (true, falling) })
             {
                 var answer = view.Answer(query with { Order = order, IsDescending = isDescending });

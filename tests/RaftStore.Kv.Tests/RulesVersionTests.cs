@@ -145,10 +145,10 @@ public sealed class RulesVersionTests
     public void Login_ExtendedAfterAuthWasTurnedOff_StaysEnded()
     {
         EnableAuth(RulesVersion.V4);
-        Login login = new(1, Ada, 0, 1000);
+        LoginSession login = new(1, Ada, 0, 1000);
         Apply(AuthAccount.ClusterNumber, new LoginCommand(login, 1).Encode());
         Apply(AuthAccount.ClusterNumber, LoginCommand.Extend(login with { ExpiresMs = 2000 }).Encode());
-        Assert.Equal((true, 2000), (_store.Current.Table<LoginsView>().TryFind(1, out Login found), found.ExpiresMs));
+        Assert.Equal((true, 2000), (_store.Current.Table<LoginsView>().TryFind(1, out LoginSession found), found.ExpiresMs));
 
         Apply(CommandGenerators.Root, new AuthChange(_store.Current.Table<AuthView>().Revision, IsEnabled: false).Encode());
         Apply(AuthAccount.ClusterNumber, LoginCommand.Extend(login).Encode());

@@ -66,7 +66,7 @@ internal sealed record ClientRegistration(string? Key, string? ConnectionName) :
             return ValidateOptionsResult.Skip;
         }
 
-        ClientSection.Validate(options, ConnectionName);
+        ClientConfigurationReader.Validate(options, ConnectionName);
         return ValidateOptionsResult.Success;
     }
 

@@ -158,7 +158,7 @@ internal sealed class LeaderElectedService(
         if (Interlocked.Exchange(ref _active, null) is { } leadership)
         {
             LeaderLog.Abandoned(_log, name);
-            (leadership as IAbandonable)?.Abandon();
+            (leadership as IAbandonableHandle)?.Abandon();
         }
 
         _hostGaveUp.Cancel();

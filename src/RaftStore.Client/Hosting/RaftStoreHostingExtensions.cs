@@ -42,9 +42,9 @@ public static class RaftStoreHostingExtensions
         ArgumentNullException.ThrowIfNull(configuration);
         ArgumentException.ThrowIfNullOrEmpty(connectionName);
         RaftStoreClientOptions options = new();
-        ClientSection.Read(configuration, connectionName, options);
+        ClientConfigurationReader.Read(configuration, connectionName, options);
         configureOptions?.Invoke(options);
-        ClientSection.Validate(options, connectionName);
+        ClientConfigurationReader.Validate(options, connectionName);
         return options;
     }
 
@@ -58,13 +58,13 @@ public static class RaftStoreHostingExtensions
         ArgumentNullException.ThrowIfNull(builder);
         ArgumentException.ThrowIfNullOrEmpty(connectionName);
         RaftStoreClientSettings settings = new();
-        ClientSection.Read(builder.Configuration, connectionName, settings);
+        ClientConfigurationReader.Read(builder.Configuration, connectionName, settings);
         configureSettings?.Invoke(settings);
 
         // The options are read when the host starts, so sources that are added later count too.
         new ClientRegistration(key, connectionName).AddTo(builder.Services, settings, options =>
         {
-            ClientSection.Read(builder.Configuration, connectionName, options);
+            ClientConfigurationReader.Read(builder.Configuration, connectionName, options);
             configureOptions?.Invoke(options);
         });
         return builder;

@@ -12,7 +12,7 @@ internal sealed class FaultInjector : IDisposable
     private readonly Lock _gate = new();
     private readonly DelayedActionQueue _delays = new();
     private readonly NodeClock _clock;
-    private readonly PeerMeter _meter;
+    private readonly PeerCounterCollector _meter;
     private readonly ILogger _log;
     private FaultPlan _plan = FaultPlan.None;
     private NodeRuntime? _runtime; // under _gate
@@ -22,7 +22,7 @@ internal sealed class FaultInjector : IDisposable
 
     /// <summary>Starts without faults.</summary>
     /// <param name="meter">Counts delayed frames that turn out to be invalid on delivery.</param>
-    public FaultInjector(NodeClock clock, PeerMeter meter, ILogger log)
+    public FaultInjector(NodeClock clock, PeerCounterCollector meter, ILogger log)
     {
         _clock = clock;
         _meter = meter;

@@ -77,7 +77,7 @@ internal sealed class NodeHost : IAsyncDisposable
         // Leave time for several keep-alives, even with a very short election timeout.
         PeerLimits limits = new() { SilenceTimeoutMs = 3 * settings.MaxElectionTimeoutMs };
         _network = new PeerNetwork(limits with { SilenceTimeoutMs = Math.Max(limits.SilenceTimeoutMs, 4 * limits.KeepAliveMs) },
-            new PeerSockets(new PeerMeter(), _peerCertificates) { TrustedNames = settings.TrustedPeers }, loggers.CreateLogger("RaftStore.Peers"));
+            new PeerSockets(new PeerCounterCollector(), _peerCertificates) { TrustedNames = settings.TrustedPeers }, loggers.CreateLogger("RaftStore.Peers"));
         if (settings.InjectsFaults)
         {
             ILogger faultLog = loggers.CreateLogger("RaftStore.Faults");

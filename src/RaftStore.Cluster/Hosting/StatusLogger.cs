@@ -141,7 +141,7 @@ internal sealed class StatusLogger : IDisposable
         {
             Timeline.MembersChanged(now.Term, before.AppliedConfiguration, now.AppliedConfiguration);
             NoteMembers(now);
-            if (ZoneTolerance.WarningFor(before.AppliedConfiguration, now.AppliedConfiguration) is { } warning)
+            if (ZoneFailureTolerance.WarningFor(before.AppliedConfiguration, now.AppliedConfiguration) is { } warning)
             {
                 NodeLog.ZoneToleranceLowered(_log, warning, now.Term, now.AppliedIndex);
             }

@@ -22,7 +22,7 @@ internal sealed class OutgoingConnection : IDisposable
     private readonly Func<NodeId, string> _statusOf;
     private readonly PeerDialer _dialer;
     private readonly PeerLimits _limits;
-    private readonly PeerMeter _meter;
+    private readonly PeerCounterCollector _meter;
     private readonly PeerCallbacks _events;
     private readonly ILogger _log;
     private readonly Thread _thread;

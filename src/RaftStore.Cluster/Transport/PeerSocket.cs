@@ -13,7 +13,7 @@ internal sealed class PeerSocket : IDisposable
     public const int MaxGather = 16;
 
     private readonly Socket _socket;
-    private readonly PeerMeter _meter;
+    private readonly PeerCounterCollector _meter;
     private PeerTlsStream? _tls;
     private CancellationTokenRegistration _distrusting;
 
@@ -22,7 +22,7 @@ internal sealed class PeerSocket : IDisposable
     private int _isClosed;
 
     /// <summary>Takes ownership of a socket, either accepted or made by <see cref="Connect"/>.</summary>
-    public PeerSocket(Socket socket, PeerMeter meter)
+    public PeerSocket(Socket socket, PeerCounterCollector meter)
     {
         _socket = socket;
         _meter = meter;
@@ -44,7 +44,7 @@ internal sealed class PeerSocket : IDisposable
 
     /// <summary>Connects.</summary>
     /// <exception cref="SocketException">The connection was not established in time.</exception>
-    public static PeerSocket Connect(IPEndPoint target, int timeoutMs, PeerMeter meter)
+    public static PeerSocket Connect(IPEndPoint target, int timeoutMs, PeerCounterCollector meter)
     {
         Socket socket = new(target.AddressFamily, SocketType.Stream, ProtocolType.Tcp) { Blocking = false };
         try

@@ -5,13 +5,13 @@ using RaftStore.Cluster.Tls;
 namespace RaftStore.Cluster.Transport;
 
 /// <summary>Opens, accepts and counts a node's peer connections. The connections use TLS if the node has certificates.</summary>
-internal sealed class PeerSockets(PeerMeter meter, TlsFiles? certificates = null)
+internal sealed class PeerSockets(PeerCounterCollector meter, TlsFiles? certificates = null)
 {
     /// <summary>The connect timeout is divided among the addresses of a host name, but each address gets at least 1/MaxShares of it.</summary>
     private const int MaxShares = 4;
 
     /// <summary>Counts connections and bytes.</summary>
-    public PeerMeter Meter { get; } = meter;
+    public PeerCounterCollector Meter { get; } = meter;
 
     /// <summary>This node's current certificates; null for none.</summary>
     public TlsCredentials? Credentials => certificates?.Current;

@@ -23,7 +23,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
     private readonly Func<Configuration> _members;
     private readonly PeerLimits _limits;
     private readonly PeerSockets _sockets;
-    private readonly PeerMeter _meter;
+    private readonly PeerCounterCollector _meter;
     private readonly ILogger _log;
     private readonly Func<Member, IReadOnlyList<string>> _addressesOf;
     private readonly Timer _lingerTimer;

@@ -22,7 +22,7 @@ public sealed record AuthAccount(
 
     internal override bool NeedsV4 => base.NeedsV4 || !Roles.All(IsPlainName) || HasBcryptHash || Secret == LockedSecret;
 
-    internal override AuthKind Kind => IsToken ? AuthKind.Token : AuthKind.User;
+    internal override AuthRecordKind Kind => IsToken ? AuthRecordKind.Token : AuthRecordKind.User;
 
     internal static AuthAccount? Read(string name, bool isToken, ref AuthCodec source)
     {

@@ -14,10 +14,10 @@ public abstract record AuthRecord(string Name)
     public const int MaxBytes = 64 << 10;
 
     /// <summary>Distinguishes a role, a user and a token that share a name.</summary>
-    internal abstract AuthKind Kind { get; }
+    internal abstract AuthRecordKind Kind { get; }
 
     /// <summary>The record's unique key.</summary>
-    internal AuthId Id => new(Kind, Name);
+    internal AuthRecordId Id => new(Kind, Name);
 
     /// <summary>The length of the record in bytes.</summary>
     public int EncodedBytes => ToRecord().Length;
@@ -50,10 +50,10 @@ public abstract record AuthRecord(string Name)
         AuthCodec source = new(record);
         long kind = source.ReadNumber();
         string name = source.ReadText();
-        AuthRecord? read = (AuthKind)kind switch
+        AuthRecord? read = (AuthRecordKind)kind switch
         {
-            AuthKind.Role => AuthRole.Read(name, ref source),
-            AuthKind.User or AuthKind.Token => AuthAccount.Read(name, kind == (long)AuthKind.Token, ref source),
+            AuthRecordKind.Role => AuthRole.Read(name, ref source),
+            AuthRecordKind.User or AuthRecordKind.Token => AuthAccount.Read(name, kind == (long)AuthRecordKind.Token, ref source),
             _ => null,
         };
         return source.IsAtEnd && IsName(name) && record.Length <= MaxBytes ? read : null;
@@ -63,7 +63,7 @@ public abstract record AuthRecord(string Name)
 }
 
 /// <summary>The kind of a record. Logs contain these numbers, so a number is never reused.</summary>
-internal enum AuthKind : long
+internal enum AuthRecordKind : long
 {
     Role = 1,
 
@@ -73,8 +73,8 @@ internal enum AuthKind : long
     Token = 3,
 }
 
-internal readonly record struct AuthId(AuthKind Kind, string Name) : IComparable<AuthId>
+internal readonly record struct AuthRecordId(AuthRecordKind Kind, string Name) : IComparable<AuthRecordId>
 {
     /// <inheritdoc/>
-    public int CompareTo(AuthId other) => Kind == other.Kind ? string.CompareOrdinal(Name, other.Name) : Kind.CompareTo(other.Kind);
+    public int CompareTo(AuthRecordId other) => Kind == other.Kind ? string.CompareOrdinal(Name, other.Name) : Kind.CompareTo(other.Kind);
 }

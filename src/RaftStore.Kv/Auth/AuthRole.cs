@@ -9,7 +9,7 @@ public sealed record AuthRole(string Name, IReadOnlyList<KeyPermission> Permissi
     /// <summary>The role that may do everything. This role always exists, and always has all permissions, regardless of its stored record.</summary>
     public const string Root = "root";
 
-    internal override AuthKind Kind => AuthKind.Role;
+    internal override AuthRecordKind Kind => AuthRecordKind.Role;
 
     internal static AuthRole? Read(string name, ref AuthCodec source)
     {

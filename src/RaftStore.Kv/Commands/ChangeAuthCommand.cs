@@ -61,7 +61,7 @@ internal readonly ref struct ChangeAuthCommand : ICommand<ChangeAuthCommand>
 {
     internal const byte Kind = 17;
 
-    private ChangeAuthCommand(long revision, bool isEnabled, AuthRecord[] puts, AuthId[] removals) =>
+    private ChangeAuthCommand(long revision, bool isEnabled, AuthRecord[] puts, AuthRecordId[] removals) =>
         (Revision, IsEnabled, Puts, Removals) = (revision, isEnabled, puts, removals);
 
     static byte ICommand<ChangeAuthCommand>.Kind => Kind;
@@ -75,7 +75,7 @@ internal readonly ref struct ChangeAuthCommand : ICommand<ChangeAuthCommand>
 
     private AuthRecord[] Puts { get; }
 
-    private AuthId[] Removals { get; }
+    private AuthRecordId[] Removals { get; }
 
     /// <remarks>Returns false, so that an operator can revoke permissions while disks are full. The number of records is limited, so this is safe.</remarks>
     static bool ICommand<ChangeAuthCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
@@ -92,10 +92,10 @@ internal readonly ref struct ChangeAuthCommand : ICommand<ChangeAuthCommand>
             puts[i] = AuthRecord.Read(source.ReadBytes());
         }
 
-        AuthId[] removals = new AuthId[source.ReadCount()];
+        AuthRecordId[] removals = new AuthRecordId[source.ReadCount()];
         for (int i = 0; i < removals.Length; i++)
         {
-            removals[i] = new AuthId((AuthKind)source.ReadNumber(), source.ReadText());
+            removals[i] = new AuthRecordId((AuthRecordKind)source.ReadNumber(), source.ReadText());
         }
 
         if (!source.IsAtEnd || bytes[2] != 0 || bytes[3] != 0 || revision < 0 || isEnabled is not (0 or 1) || Array.IndexOf(puts, null) >= 0)

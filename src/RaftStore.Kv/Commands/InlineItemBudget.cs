@@ -26,7 +26,7 @@ internal record struct InlineItemBudget(long Keys, long Bytes)
 
         // The cost of reading an older revision is not known in advance.
         long count = query.Revision == 0 || isUnlimited ? cursor.Count() : long.MaxValue;
-        bool isInOrder = query is { Order: ItemOrder.Key, Created: (0, 0), Modified: (0, 0), Revision: 0 };
+        bool isInOrder = query is { Order: RangeSortOrder.Key, Created: (0, 0), Modified: (0, 0), Revision: 0 };
         long keys = isInOrder && query.CountOnly ? 0 : isInOrder && query.Limit > 0 ? Math.Min(count, query.Limit + 1L) : count;
         if (!isUnlimited && !TryTake(keys, cursor))
         {

@@ -18,7 +18,7 @@ namespace RaftStore.Kv.Commands;
 /// 48  i64  the time; from rules version 4 on, 0 only extends a login that still exists
 /// </code>
 /// </remarks>
-public readonly record struct LoginCommand(Login Login, long NowMs) : ICommand<LoginCommand>, IKvCommand
+public readonly record struct LoginCommand(LoginSession Login, long NowMs) : ICommand<LoginCommand>, IKvCommand
 {
     static byte ICommand<LoginCommand>.Kind => 18;
 
@@ -29,7 +29,7 @@ public readonly record struct LoginCommand(Login Login, long NowMs) : ICommand<L
     public int ValueBytes => 0;
 
     /// <summary>Extends a login, if it still exists.</summary>
-    public static LoginCommand Extend(Login login) => new(login, NowMs: 0);
+    public static LoginCommand Extend(LoginSession login) => new(login, NowMs: 0);
 
     /// <inheritdoc/>
     public ReadOnlyMemory<byte> Encode() => CommandLayout.EncodeNumbers(
@@ -46,7 +46,7 @@ public readonly record struct LoginCommand(Login Login, long NowMs) : ICommand<L
         }
 
         UInt128 hash = new(unchecked((ulong)CommandLayout.NumberAt(bytes, 1)), unchecked((ulong)CommandLayout.NumberAt(bytes, 0)));
-        Login login = new(hash, CommandLayout.NumberAt(bytes, 2), CommandLayout.NumberAt(bytes, 3), CommandLayout.NumberAt(bytes, 4));
+        LoginSession login = new(hash, CommandLayout.NumberAt(bytes, 2), CommandLayout.NumberAt(bytes, 3), CommandLayout.NumberAt(bytes, 4));
         command = new LoginCommand(login, CommandLayout.NumberAt(bytes, 5));
         return login.IsValid && command.NowMs >= 0 ? null : "a login has numbers that no login can have";
     }

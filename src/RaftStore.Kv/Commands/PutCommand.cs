@@ -230,7 +230,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     private PrefixQuota? CheckQuotas(KvState state, in KeyLookupResult was)
     {
         int bytesBefore = was.Live?.StoredBytes ?? 0;
-        return state.Quotas.Check(Key, QuotaGrowth.Of(bytesBefore, BytesAfter(bytesBefore)));
+        return state.Quotas.Check(Key, QuotaUsageDelta.Of(bytesBefore, BytesAfter(bytesBefore)));
     }
 
     private static bool TryReadLease(byte flags, ref ReadOnlySpan<byte> rest, out LeaseBinding lease)

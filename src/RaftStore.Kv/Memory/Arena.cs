@@ -15,13 +15,13 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
     private const int OffsetBits = 21;
     private const int HeaderBytes = sizeof(int);
 
-    private readonly List<Segment?> _segments = [];
+    private readonly List<ArenaSegment?> _segments = [];
     private readonly Stack<int> _freeNumbers = new();
 
     // Defragmentation moves records into a separate segment. Moved records tend to live long, so that segment rarely needs defragmenting.
-    private Segment? _headForNew;
-    private Segment? _headForMoved;
-    private Segment? _emptying;
+    private ArenaSegment? _headForNew;
+    private ArenaSegment? _headForMoved;
+    private ArenaSegment? _emptying;
     private int _emptyingOffset;
 
     /// <summary>Bytes written to the current segments, including freed records. This approximates the resident memory.</summary>
@@ -36,7 +36,7 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
     {
         get
         {
-            Segment? segment = _segments[(int)(address >> OffsetBits)];
+            ArenaSegment? segment = _segments[(int)(address >> OffsetBits)];
             KvInvariant.Check(segment is not null, "a record was read after its segment was freed");
             Span<byte> rest = segment.Memory.Bytes[(int)(address & (DefaultSegmentBytes - 1))..];
             int length = BinaryPrimitives.ReadInt32LittleEndian(rest);
@@ -55,7 +55,7 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
     internal void Free(long address)
     {
         Span<byte> record = this[address];
-        Segment segment = _segments[(int)(address >> OffsetBits)]!;
+        ArenaSegment segment = _segments[(int)(address >> OffsetBits)]!;
         segment.LiveBytes -= HeaderBytes + record.Length;
         LiveBytes -= HeaderBytes + record.Length;
         if (!TryRelease(segment))
@@ -104,17 +104,17 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
         (UsedBytes, LiveBytes, _emptying) = (0, 0, null);
     }
 
-    private long Allocate(int length, ref Segment? head)
+    private long Allocate(int length, ref ArenaSegment? head)
     {
         int bytes = HeaderBytes + length;
-        Segment? segment = head;
+        ArenaSegment? segment = head;
         if (bytes > segmentBytes / 8)
         {
             segment = AddSegment(bytes);
         }
         else if (segment is null || segment.UsedBytes + bytes > segmentBytes)
         {
-            Segment? full = segment;
+            ArenaSegment? full = segment;
             head = segment = AddSegment(segmentBytes);
             if (full is not null)
             {
@@ -131,7 +131,7 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
         return address;
     }
 
-    private Segment AddSegment(int bytes)
+    private ArenaSegment AddSegment(int bytes)
     {
         if (!_freeNumbers.TryPop(out int number))
         {
@@ -139,12 +139,12 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
             _segments.Add(null);
         }
 
-        return _segments[number] = new Segment(number, new NativeSegment(bytes));
+        return _segments[number] = new ArenaSegment(number, new NativeSegment(bytes));
     }
 
-    private bool IsHead(Segment segment) => segment == _headForNew || segment == _headForMoved;
+    private bool IsHead(ArenaSegment segment) => segment == _headForNew || segment == _headForMoved;
 
-    private bool TryRelease(Segment segment)
+    private bool TryRelease(ArenaSegment segment)
     {
         if (segment.LiveBytes > 0 || IsHead(segment))
         {
@@ -159,7 +159,7 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
         return true;
     }
 
-    private sealed class Segment(int number, NativeSegment memory)
+    private sealed class ArenaSegment(int number, NativeSegment memory)
     {
         internal int Number => number;
 

@@ -32,7 +32,7 @@ public sealed class RangeCursor
     /// <summary>Keys to leave out; null for none.</summary>
     internal RangeSet? Except { get; init; }
 
-    private bool IsSorted => Query.Order != ItemOrder.Key && !Query.CountOnly;
+    private bool IsSorted => Query.Order != RangeSortOrder.Key && !Query.CountOnly;
 
     private int Limit => Query.Limit == 0 ? int.MaxValue : Query.Limit;
 
@@ -150,7 +150,7 @@ public sealed class RangeCursor
         return isTaken;
     }
 
-    private KvItemSpan ToSort(in KvItemSpan item) => Query.KeysOnly && Query.Order != ItemOrder.Value ? item.WithoutValue() : item;
+    private KvItemSpan ToSort(in KvItemSpan item) => Query.KeysOnly && Query.Order != RangeSortOrder.Value ? item.WithoutValue() : item;
 
     /// <summary>Returns the first limit + 1 items in the query's order. The extra item shows that the result is truncated.</summary>
     private List<(byte[], int, VersionMetadata)> Sort()
@@ -182,10 +182,10 @@ public sealed class RangeCursor
     {
         int order = Query.Order switch
         {
-            ItemOrder.Version => left.Stamp.Version.CompareTo(right.Stamp.Version),
-            ItemOrder.CreateRevision => left.Stamp.CreateRevision.CompareTo(right.Stamp.CreateRevision),
-            ItemOrder.ModRevision => left.Stamp.ModRevision.CompareTo(right.Stamp.ModRevision),
-            ItemOrder.Value => left.Bytes.AsSpan(left.KeyBytes).SequenceCompareTo(right.Bytes.AsSpan(right.KeyBytes)),
+            RangeSortOrder.Version => left.Stamp.Version.CompareTo(right.Stamp.Version),
+            RangeSortOrder.CreateRevision => left.Stamp.CreateRevision.CompareTo(right.Stamp.CreateRevision),
+            RangeSortOrder.ModRevision => left.Stamp.ModRevision.CompareTo(right.Stamp.ModRevision),
+            RangeSortOrder.Value => left.Bytes.AsSpan(left.KeyBytes).SequenceCompareTo(right.Bytes.AsSpan(right.KeyBytes)),
             _ => throw new KvInvariantException("a decoded query has an unknown order"),
         };
         return order == 0 ? left.Bytes.AsSpan(0, left.KeyBytes).SequenceCompareTo(right.Bytes.AsSpan(0, right.KeyBytes)) : Query.IsDescending ? -order : order;

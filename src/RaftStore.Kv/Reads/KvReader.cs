@@ -147,7 +147,7 @@ public sealed class KvReader : IDisposable
     /// <summary>Every key, ordered by mod revision. The keys are copied and sorted once; the values are read during enumeration.</summary>
     public IEnumerable<KvItem> ItemsByRevision()
     {
-        RangeCursor keys = Read(new RangeQuery(KeyRange.From(default)) { Order = ItemOrder.ModRevision, KeysOnly = true });
+        RangeCursor keys = Read(new RangeQuery(KeyRange.From(default)) { Order = RangeSortOrder.ModRevision, KeysOnly = true });
         return Enumerate();
 
         IEnumerable<KvItem> Enumerate()

@@ -25,7 +25,7 @@ namespace RaftStore.Kv.Snapshots;
 ///  88  u64  hash over the tables, upper half
 ///  96  u64  state hash, lower half
 /// 104  u64  state hash, upper half
-/// 112  the tables, in the order of TableSet; then the keys, in byte order
+/// 112  the tables, in the order of StateTableSet; then the keys, in byte order
 ///
 /// table
 ///   0  u32  the table's id

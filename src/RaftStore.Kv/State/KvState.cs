@@ -60,10 +60,10 @@ internal sealed class KvState
     private readonly SettingsTable _settings;
     private readonly RulesVersionTable _rules;
 
-    internal KvState(KvLimits limits, TableSet? tables = null, VersionStore? versions = null)
+    internal KvState(KvLimits limits, StateTableSet? tables = null, VersionStore? versions = null)
     {
         Versions = versions ?? new VersionStore();
-        Tables = tables ?? new TableSet();
+        Tables = tables ?? new StateTableSet();
         _settings = Tables.Get<SettingsTable>();
         _rules = Tables.Get<RulesVersionTable>();
         Leases = Tables.Get<LeaseTable>();
@@ -77,7 +77,7 @@ internal sealed class KvState
     internal VersionStore Versions { get; }
 
     /// <summary>The tables: data other than keys, such as the settings.</summary>
-    internal TableSet Tables { get; }
+    internal StateTableSet Tables { get; }
 
     internal LeaseTable Leases { get; }
 
@@ -341,7 +341,7 @@ internal sealed class KvState
         _totals.Add(version.AsSpan(), replacedBytes);
         if (Quotas.Count > 0)
         {
-            Quotas.Charge(version.Key, QuotaGrowth.Of(replacedBytes, key.Length + value.Length));
+            Quotas.Charge(version.Key, QuotaUsageDelta.Of(replacedBytes, key.Length + value.Length));
         }
 
         // A dropped tombstone may still be in memory.

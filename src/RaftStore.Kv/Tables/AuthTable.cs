@@ -10,7 +10,7 @@ internal sealed class AuthTable : StateTable
     private long _storedBytes;
 
     /// <summary>The table as it is now.</summary>
-    internal AuthView Current { get; private set; } = new(0, isEnabled: false, ImmutableSortedDictionary<AuthId, AuthRecord>.Empty, 0);
+    internal AuthView Current { get; private set; } = new(0, isEnabled: false, ImmutableSortedDictionary<AuthRecordId, AuthRecord>.Empty, 0);
 
     /// <inheritdoc/>
     internal override long StoredBytes => _storedBytes;
@@ -18,10 +18,10 @@ internal sealed class AuthTable : StateTable
     internal override TableView Freeze() => Current;
 
     /// <summary>Changes the table, and increments its revision.</summary>
-    internal void Change(bool isEnabled, IEnumerable<AuthRecord> puts, IEnumerable<AuthId> removals)
+    internal void Change(bool isEnabled, IEnumerable<AuthRecord> puts, IEnumerable<AuthRecordId> removals)
     {
-        ImmutableSortedDictionary<AuthId, AuthRecord> content = Current.Content;
-        foreach (AuthId id in removals)
+        ImmutableSortedDictionary<AuthRecordId, AuthRecord> content = Current.Content;
+        foreach (AuthRecordId id in removals)
         {
             content = Remove(content, id);
         }
@@ -57,7 +57,7 @@ internal sealed class AuthTable : StateTable
         return true;
     }
 
-    private ImmutableSortedDictionary<AuthId, AuthRecord> Remove(ImmutableSortedDictionary<AuthId, AuthRecord> content, AuthId id)
+    private ImmutableSortedDictionary<AuthRecordId, AuthRecord> Remove(ImmutableSortedDictionary<AuthRecordId, AuthRecord> content, AuthRecordId id)
     {
         if (content.TryGetValue(id, out AuthRecord? removed))
         {
@@ -93,7 +93,7 @@ public sealed class AuthView : TableView
     private readonly Lazy<ImmutableSortedDictionary<long, CachedAccount>> _byNumber;
     private readonly Lazy<ImmutableSortedDictionary<string, AuthAccount>> _bySecret;
 
-    internal AuthView(long revision, bool isEnabled, ImmutableSortedDictionary<AuthId, AuthRecord> content, UInt128 sum)
+    internal AuthView(long revision, bool isEnabled, ImmutableSortedDictionary<AuthRecordId, AuthRecord> content, UInt128 sum)
     {
         Revision = revision;
         IsEnabled = isEnabled;
@@ -120,7 +120,7 @@ public sealed class AuthView : TableView
     /// <summary>All roles that have a record.</summary>
     public IEnumerable<AuthRole> Roles => Content.Values.OfType<AuthRole>();
 
-    internal ImmutableSortedDictionary<AuthId, AuthRecord> Content { get; }
+    internal ImmutableSortedDictionary<AuthRecordId, AuthRecord> Content { get; }
 
     internal override uint Id => 5;
 
@@ -132,13 +132,13 @@ public sealed class AuthView : TableView
     public bool Has(AuthRecord record) => Content.ContainsKey(record.Id);
 
     /// <summary>The role with that name, or null.</summary>
-    public AuthRole? FindRole(string name) => Content.GetValueOrDefault(new AuthId(AuthKind.Role, name)) as AuthRole;
+    public AuthRole? FindRole(string name) => Content.GetValueOrDefault(new AuthRecordId(AuthRecordKind.Role, name)) as AuthRole;
 
     /// <summary>The user with that name, or null.</summary>
-    public AuthAccount? FindUser(string name) => Content.GetValueOrDefault(new AuthId(AuthKind.User, name)) as AuthAccount;
+    public AuthAccount? FindUser(string name) => Content.GetValueOrDefault(new AuthRecordId(AuthRecordKind.User, name)) as AuthAccount;
 
     /// <summary>The machine token with that name, or null.</summary>
-    public AuthAccount? FindToken(string name) => Content.GetValueOrDefault(new AuthId(AuthKind.Token, name)) as AuthAccount;
+    public AuthAccount? FindToken(string name) => Content.GetValueOrDefault(new AuthRecordId(AuthRecordKind.Token, name)) as AuthAccount;
 
     /// <summary>The machine token with that hash, or null.</summary>
     public AuthAccount? FindTokenByHash(string hash) => _bySecret.Value.GetValueOrDefault(hash);

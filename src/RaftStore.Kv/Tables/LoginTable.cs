@@ -8,7 +8,7 @@ namespace RaftStore.Kv.Tables;
 /// <param name="Account">The user's number.</param>
 /// <param name="SecretRevision">The auth revision at which the user's password was set; see <see cref="AuthAccount"/>.</param>
 /// <param name="ExpiresMs">When the token expires, in milliseconds since 1970.</param>
-public readonly record struct Login(UInt128 Hash, long Account, long SecretRevision, long ExpiresMs)
+public readonly record struct LoginSession(UInt128 Hash, long Account, long SecretRevision, long ExpiresMs)
 {
     /// <summary>False if a field is out of range.</summary>
     internal bool IsValid => this is { Account: > AuthAccount.ClusterNumber, SecretRevision: >= 0, ExpiresMs: > 0 };
@@ -22,7 +22,7 @@ internal sealed class LoginTable : StateTable
 
     private readonly SortedSet<(long ExpiresMs, UInt128 Hash)> _order = [];
     private readonly SortedDictionary<long, SortedSet<(long ExpiresMs, UInt128 Hash)>> _byAccount = [];
-    private ImmutableSortedDictionary<UInt128, Login> _logins = ImmutableSortedDictionary<UInt128, Login>.Empty;
+    private ImmutableSortedDictionary<UInt128, LoginSession> _logins = ImmutableSortedDictionary<UInt128, LoginSession>.Empty;
     private UInt128 _sum;
     private LoginsView? _view;
 
@@ -36,7 +36,7 @@ internal sealed class LoginTable : StateTable
     /// <summary>Ends all logins.</summary>
     internal void Clear()
     {
-        foreach (Login login in _logins.Values)
+        foreach (LoginSession login in _logins.Values)
         {
             Remove(login);
         }
@@ -46,14 +46,14 @@ internal sealed class LoginTable : StateTable
 
     /// <summary>Adds a login, and removes expired ones.</summary>
     /// <param name="nowMs">The time of the login, in milliseconds since 1970.</param>
-    internal void Add(Login login, long nowMs)
+    internal void Add(LoginSession login, long nowMs)
     {
         while (_order.Count > 0 && _order.Min.ExpiresMs <= nowMs)
         {
             Remove(_logins[_order.Min.Hash]);
         }
 
-        if (_logins.TryGetValue(login.Hash, out Login same))
+        if (_logins.TryGetValue(login.Hash, out LoginSession same))
         {
             Remove(same);
         }
@@ -77,7 +77,7 @@ internal sealed class LoginTable : StateTable
 
     internal override bool TryRestore(ReadOnlySpan<byte> record)
     {
-        if (!LoginsView.TryRead(record, out Login login) || _logins.ContainsKey(login.Hash))
+        if (!LoginsView.TryRead(record, out LoginSession login) || _logins.ContainsKey(login.Hash))
         {
             return false;
         }
@@ -86,7 +86,7 @@ internal sealed class LoginTable : StateTable
         return true;
     }
 
-    private void Remove(Login login)
+    private void Remove(LoginSession login)
     {
         _logins = _logins.Remove(login.Hash);
         _order.Remove((login.ExpiresMs, login.Hash));
@@ -118,9 +118,9 @@ public sealed class LoginsView : TableView
 
     private const int RecordBytes = 40;
 
-    private readonly ImmutableSortedDictionary<UInt128, Login> _logins;
+    private readonly ImmutableSortedDictionary<UInt128, LoginSession> _logins;
 
-    internal LoginsView(ImmutableSortedDictionary<UInt128, Login> logins, UInt128 sum)
+    internal LoginsView(ImmutableSortedDictionary<UInt128, LoginSession> logins, UInt128 sum)
     {
         _logins = logins;
         Hash = sum;
@@ -134,13 +134,13 @@ public sealed class LoginsView : TableView
 
     /// <summary>Finds a login by its token.</summary>
     /// <returns>False if there is no such login, for example because it has ended.</returns>
-    public bool TryFind(UInt128 hash, out Login login) => _logins.TryGetValue(hash, out login);
+    public bool TryFind(UInt128 hash, out LoginSession login) => _logins.TryGetValue(hash, out login);
 
     internal override IEnumerable<ReadOnlyMemory<byte>> Records() => _logins.Values.Select(login => (ReadOnlyMemory<byte>)ToRecord(login));
 
-    internal static UInt128 HashOf(Login login) => Hash128.Of(ToRecord(login).AsSpan());
+    internal static UInt128 HashOf(LoginSession login) => Hash128.Of(ToRecord(login).AsSpan());
 
-    internal static bool TryRead(ReadOnlySpan<byte> record, out Login login)
+    internal static bool TryRead(ReadOnlySpan<byte> record, out LoginSession login)
     {
         login = default;
         if (record.Length != RecordBytes)
@@ -148,7 +148,7 @@ public sealed class LoginsView : TableView
             return false;
         }
 
-        login = new Login(
+        login = new LoginSession(
             BinaryPrimitives.ReadUInt128LittleEndian(record),
             Account: BinaryPrimitives.ReadInt64LittleEndian(record[16..]),
             SecretRevision: BinaryPrimitives.ReadInt64LittleEndian(record[24..]),
@@ -156,7 +156,7 @@ public sealed class LoginsView : TableView
         return login.IsValid;
     }
 
-    private static byte[] ToRecord(Login login)
+    private static byte[] ToRecord(LoginSession login)
     {
         byte[] record = new byte[RecordBytes];
         BinaryPrimitives.WriteUInt128LittleEndian(record, login.Hash);

@@ -3,12 +3,12 @@ using System.Collections.Immutable;
 namespace RaftStore.Kv.Tables;
 
 /// <summary>A change in the usage of a quota; negative if the usage shrinks.</summary>
-internal readonly record struct QuotaGrowth(long Bytes, long Keys)
+internal readonly record struct QuotaUsageDelta(long Bytes, long Keys)
 {
     /// <summary>Computes the change in usage for one key. Each size is the length of key plus value, or 0 if the key does not exist.</summary>
-    internal static QuotaGrowth Of(int bytesBefore, int bytesAfter) => new(bytesAfter - bytesBefore, Math.Sign(bytesAfter) - Math.Sign(bytesBefore));
+    internal static QuotaUsageDelta Of(int bytesBefore, int bytesAfter) => new(bytesAfter - bytesBefore, Math.Sign(bytesAfter) - Math.Sign(bytesBefore));
 
-    public static QuotaGrowth operator +(QuotaGrowth left, QuotaGrowth right) => new(left.Bytes + right.Bytes, left.Keys + right.Keys);
+    public static QuotaUsageDelta operator +(QuotaUsageDelta left, QuotaUsageDelta right) => new(left.Bytes + right.Bytes, left.Keys + right.Keys);
 }
 
 /// <summary>The quotas of prefixes, and their usage.</summary>
@@ -38,7 +38,7 @@ internal sealed class QuotaTable : StateTable
 
     /// <summary>Checks the change of one key against all of its quotas.</summary>
     /// <returns>The quota that refuses the change, or null.</returns>
-    internal PrefixQuota? Check(ReadOnlySpan<byte> key, QuotaGrowth growth)
+    internal PrefixQuota? Check(ReadOnlySpan<byte> key, QuotaUsageDelta growth)
     {
         for (Meter? meter = Innermost(key); meter is not null; meter = meter.Outer)
         {
@@ -60,7 +60,7 @@ internal sealed class QuotaTable : StateTable
     }
 
     /// <summary>Adds the change of one key to the usage of all of its quotas.</summary>
-    internal void Charge(ReadOnlySpan<byte> key, QuotaGrowth growth)
+    internal void Charge(ReadOnlySpan<byte> key, QuotaUsageDelta growth)
     {
         for (Meter? meter = growth == default ? null : Innermost(key); meter is not null; meter = meter.Outer)
         {
@@ -182,7 +182,7 @@ internal sealed class QuotaTable : StateTable
         /// <summary>This quota's index in the sorted list.</summary>
         internal int Position { get; set; }
 
-        internal QuotaGrowth Used { get; set; } = new(quota.UsedBytes, quota.UsedKeys);
+        internal QuotaUsageDelta Used { get; set; } = new(quota.UsedBytes, quota.UsedKeys);
 
         internal long Refusals { get; set; } = quota.Refusals;
 
@@ -190,7 +190,7 @@ internal sealed class QuotaTable : StateTable
         internal bool IsChanged { get; set; }
 
         /// <summary>True if the change fits the limits. A decrease always fits, so that a prefix over its quota can shrink.</summary>
-        internal bool Allows(QuotaGrowth growth)
+        internal bool Allows(QuotaUsageDelta growth)
             => (growth.Bytes <= 0 || Used.Bytes + growth.Bytes <= quota.MaxBytes) && (growth.Keys <= 0 || Used.Keys + growth.Keys <= quota.MaxKeys);
 
         internal PrefixQuota Read() => quota with { UsedBytes = Used.Bytes, UsedKeys = Used.Keys, Refusals = Refusals };

@@ -1,7 +1,7 @@
 namespace RaftStore.Kv.Tables;
 
-/// <summary>One kind of replicated data other than keys, with its own hash and its own section in snapshots. <see cref="TableSet"/> lists all tables. Apply
-/// thread only.</summary>
+/// <summary>One kind of replicated data other than keys, with its own hash and its own section in snapshots. <see cref="StateTableSet"/> lists all tables.
+/// Apply thread only.</summary>
 internal abstract class StateTable
 {
     /// <summary>The size of the table's records in a snapshot, including <see cref="TableView.RecordHeaderBytes"/> per record. This size counts towards the

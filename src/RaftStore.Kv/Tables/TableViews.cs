@@ -20,7 +20,7 @@ internal sealed class TableViews : IEquatable<TableViews>
         Hash = hash;
     }
 
-    /// <summary>The views, in the order of <see cref="TableSet"/>.</summary>
+    /// <summary>The views, in the order of <see cref="StateTableSet"/>.</summary>
     internal TableView[] All { get; }
 
     /// <summary>The tables that are not empty. Hashes and snapshots omit empty tables, so adding a new kind of table keeps both compatible.</summary>

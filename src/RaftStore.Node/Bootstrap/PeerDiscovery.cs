@@ -30,7 +30,7 @@ public sealed class PeerDiscovery
     private readonly string _peerAddress;
     private readonly ulong _incarnation;
     private readonly int _expect;
-    private readonly SortedDictionary<string, Candidate> _known = new(StringComparer.Ordinal);
+    private readonly SortedDictionary<string, DiscoveredPeer> _known = new(StringComparer.Ordinal);
     private Configuration? _choice;
     private bool _isFirm;
     private bool _isPinned;
@@ -60,7 +60,7 @@ public sealed class PeerDiscovery
         {
             if (sender != _name && peerAddress.Length > 0 && !_known.ContainsKey(sender) && _known.Count < MaxProbed)
             {
-                _known.Add(sender, new Candidate(peerAddress, nowMs));
+                _known.Add(sender, new DiscoveredPeer(peerAddress, nowMs));
             }
 
             return (_choice, _isFirm);
@@ -82,7 +82,7 @@ public sealed class PeerDiscovery
     {
         lock (_gate)
         {
-            foreach (Candidate candidate in _known.Values)
+            foreach (DiscoveredPeer candidate in _known.Values)
             {
                 candidate.WasProbed = true;
             }
@@ -127,7 +127,8 @@ public sealed class PeerDiscovery
             }
             else if (_known.Count < MaxProbed || _known.ContainsKey(node.Name))
             {
-                _known[node.Name] = new Candidate(node.PeerAddress.Length > 0 ? node.PeerAddress : result.Address, nowMs) { Node = node, WasProbed = true };
+                _known[node.Name] =
+                    new DiscoveredPeer(node.PeerAddress.Length > 0 ? node.PeerAddress : result.Address, nowMs) { Node = node, WasProbed = true };
             }
         }
 
@@ -161,7 +162,7 @@ public sealed class PeerDiscovery
             // This node can join only after its bootstrap is aborted. Remember the members, because DNS may stop listing them meanwhile.
             foreach (PeerInfo member in formed.Where(member => member.PeerAddress.Length > 0))
             {
-                _known[member.Name] = new Candidate(member.PeerAddress, nowMs) { Node = member };
+                _known[member.Name] = new DiscoveredPeer(member.PeerAddress, nowMs) { Node = member };
             }
 
             return Release();
@@ -297,7 +298,7 @@ public sealed class PeerDiscovery
     private static DiscoveryStep Wait(string detail) => new(DiscoveryAction.Wait, detail, null);
 
     /// <summary>A node that responded to a probe, or that sent one.</summary>
-    private sealed class Candidate(string address, long heardMs)
+    private sealed class DiscoveredPeer(string address, long heardMs)
     {
         public string Address { get; } = address;
 

@@ -40,13 +40,13 @@ internal static class AdminCodec
     };
 
     /// <summary>Returns null if the bytes are malformed.</summary>
-    public static AdminRequest? FromRequest(Envelope envelope, ReadOnlyMemory<byte> bytes)
+    public static AdminRequest? FromRequest(FrameEnvelope envelope, ReadOnlyMemory<byte> bytes)
         => ProtobufMessages.TryParse<AdminRequestRecord>(bytes.Span) is { } record && ActionOf(record) is { } action
             ? new AdminRequest(envelope.From, envelope.To, envelope.Term, record.RequestId, record.TimeoutMs, record.IsRepeated, action)
             : null;
 
     /// <summary>Returns null if the bytes are malformed.</summary>
-    public static AdminResponse? FromResponse(Envelope envelope, ReadOnlyMemory<byte> bytes)
+    public static AdminResponse? FromResponse(FrameEnvelope envelope, ReadOnlyMemory<byte> bytes)
     {
         if (ProtobufMessages.TryParse<AdminResponseRecord>(bytes.Span) is not { } record)
         {

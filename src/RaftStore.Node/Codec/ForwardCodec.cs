@@ -34,7 +34,7 @@ internal static class ForwardCodec
     /// <param name="traces">The spans of the sampled commands, by position in <paramref name="commands"/>. Empty unless the receiver accepts trace
     /// contexts.</param>
     public static PeerFrame Encode(
-        Envelope envelope, ReadOnlySpan<ForwardedCommand> commands, ReadOnlySpan<(int Position, ActivityContext Parent)> traces = default)
+        FrameEnvelope envelope, ReadOnlySpan<ForwardedCommand> commands, ReadOnlySpan<(int Position, ActivityContext Parent)> traces = default)
     {
         int length = traces.Length * TraceBytes;
         foreach (ref readonly ForwardedCommand command in commands)
@@ -62,7 +62,7 @@ internal static class ForwardCodec
         return writer.Finish();
     }
 
-    public static PeerFrame Encode(Envelope envelope, ForwardQuery query)
+    public static PeerFrame Encode(FrameEnvelope envelope, ForwardQuery query)
     {
         FrameWriter writer = new(FrameKind.ForwardQuery, envelope, sizeof(uint) + (query.Ids.Count * sizeof(ulong)));
         writer.UInt32((uint)query.Ids.Count);
@@ -78,7 +78,7 @@ internal static class ForwardCodec
     /// <param name="kind"><see cref="FrameKind.ForwardQueryResponse"/> if the results are being resent.</param>
     /// <param name="appliedIndex">See <see cref="ForwardResponse.AppliedIndex"/>.</param>
     public static PeerFrame Encode(
-        Envelope envelope, ReadOnlySpan<ForwardedResult> results, FrameKind kind = FrameKind.ForwardResponse, long appliedIndex = 0)
+        FrameEnvelope envelope, ReadOnlySpan<ForwardedResult> results, FrameKind kind = FrameKind.ForwardResponse, long appliedIndex = 0)
     {
         int length = appliedIndex > 0 ? sizeof(long) : 0;
         foreach (ref readonly ForwardedResult result in results)
@@ -109,7 +109,7 @@ internal static class ForwardCodec
     }
 
     /// <summary>Decodes the message after the envelope. Returns null if the message is malformed.</summary>
-    public static ForwardRequest? DecodeRequest(Envelope envelope, ref FrameReader reader)
+    public static ForwardRequest? DecodeRequest(FrameEnvelope envelope, ref FrameReader reader)
     {
         uint count = reader.UInt32();
         if (count == 0 || count > (uint)(reader.Remaining / CommandHeaderBytes) || (count > 1 && reader.Remaining > FrameBytes))
@@ -149,7 +149,7 @@ internal static class ForwardCodec
     }
 
     /// <summary>Decodes the message after the envelope. Returns null if the message is malformed.</summary>
-    public static ForwardResponse? DecodeResponse(Envelope envelope, ref FrameReader reader)
+    public static ForwardResponse? DecodeResponse(FrameEnvelope envelope, ref FrameReader reader)
     {
         uint count = reader.UInt32();
         if (count == 0 || count > (uint)(reader.Remaining / ResultHeaderBytes) || (count > 1 && reader.Remaining > FrameBytes + sizeof(long)))
@@ -180,7 +180,7 @@ internal static class ForwardCodec
     }
 
     /// <summary>Decodes the message after the envelope. Returns null if the message is malformed.</summary>
-    public static ForwardQuery? DecodeQuery(Envelope envelope, ref FrameReader reader)
+    public static ForwardQuery? DecodeQuery(FrameEnvelope envelope, ref FrameReader reader)
     {
         uint count = reader.UInt32();
         if (count is 0 or > ForwardQuery.MaxIds || count * sizeof(ulong) != (uint)reader.Remaining)

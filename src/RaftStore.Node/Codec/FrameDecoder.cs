@@ -19,13 +19,13 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
     {
         message = null;
         ReadOnlySpan<byte> span = frame.Span;
-        if (span.Length < Envelope.MessageOffset || PeerFrames.PeekLengthBytes(span) != span.Length)
+        if (span.Length < FrameEnvelope.MessageOffset || PeerFrames.PeekLengthBytes(span) != span.Length)
         {
             return $"a frame of {span.Length} bytes states a different length";
         }
 
         uint headLength = BinaryPrimitives.ReadUInt32LittleEndian(span[4..]);
-        if (headLength < Envelope.MessageOffset || headLength > (uint)span.Length)
+        if (headLength < FrameEnvelope.MessageOffset || headLength > (uint)span.Length)
         {
             return $"a frame of {span.Length} bytes claims a head of {headLength}";
         }
@@ -53,7 +53,7 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
         }
 
         FrameReader reader = new(head[PeerFrames.HeaderBytes..]);
-        Envelope envelope = new(new ClusterId(reader.UInt64()), new NodeId(reader.UInt32()), new NodeId(reader.UInt32()), reader.Number());
+        FrameEnvelope envelope = new(new ClusterId(reader.UInt64()), new NodeId(reader.UInt32()), new NodeId(reader.UInt32()), reader.Number());
         if (reader.IsBroken || envelope.Cluster != cluster || envelope.From != peer || envelope.To != self)
         {
             return $"a {kind} of cluster {envelope.Cluster} from {envelope.From} to {envelope.To} came from {peer} to {self} of cluster {cluster}";
@@ -69,7 +69,7 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
         return error;
     }
 
-    private static Message? Decode(FrameKind kind, Envelope envelope, ref FrameReader reader, out string? error)
+    private static Message? Decode(FrameKind kind, FrameEnvelope envelope, ref FrameReader reader, out string? error)
     {
         (_, NodeId from, NodeId to, long term) = envelope;
         Message? message = kind switch
@@ -92,12 +92,12 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
             FrameKind.TimeoutNow => new TimeoutNow(from, to, term),
             FrameKind.RoundTripProbe => new RoundTripProbe(from, to, term, reader.Number()),
             FrameKind.RoundTripResponse => new RoundTripResponse(
-                from, to, term, reader.Number(), new VoterReport(reader.Bool(), reader.Number(-1), reader.Number(-1), reader.Number(), reader.Number())),
+                from, to, term, reader.Number(), new VoterHealthReport(reader.Bool(), reader.Number(-1), reader.Number(-1), reader.Number(), reader.Number())),
             FrameKind.ForwardRequest => ForwardCodec.DecodeRequest(envelope, ref reader),
             FrameKind.ForwardResponse or FrameKind.ForwardQueryResponse => ForwardCodec.DecodeResponse(envelope, ref reader),
             FrameKind.ForwardQuery => ForwardCodec.DecodeQuery(envelope, ref reader),
             FrameKind.StateHash => StateHashCodec.Decode(envelope, ref reader),
-            FrameKind.StateRequest => new StateRequest(from, to, term, reader.Number()),
+            FrameKind.RepairSnapshotRequest => new RepairSnapshotRequest(from, to, term, reader.Number()),
             FrameKind.ClusterStatusRequest => DecodeStatusRequest(envelope, ref reader),
             FrameKind.ClusterStatusResponse => DecodeStatusResponse(envelope, ref reader),
             FrameKind.AdminRequest => AdminCodec.FromRequest(envelope, reader.Bytes((uint)reader.Remaining)),
@@ -109,7 +109,7 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
         return isValid ? message : null;
     }
 
-    private static AppendEntries? DecodeAppend(Envelope envelope, ref FrameReader reader, ReadOnlyMemory<byte> tail, out string? error)
+    private static AppendEntries? DecodeAppend(FrameEnvelope envelope, ref FrameReader reader, ReadOnlyMemory<byte> tail, out string? error)
     {
         EntryId previous = reader.Entry();
         long leaderCommit = reader.Number();
@@ -158,7 +158,7 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
         return batches.MoveToImmutable();
     }
 
-    private static ClusterStatusRequest? DecodeStatusRequest(Envelope envelope, ref FrameReader reader)
+    private static ClusterStatusRequest? DecodeStatusRequest(FrameEnvelope envelope, ref FrameReader reader)
     {
         ReadOnlyMemory<byte> bytes = reader.Bytes((uint)reader.Remaining);
         return ProtobufMessages.TryParse<ClusterStatusRequestRecord>(bytes.Span) is { } record
@@ -166,7 +166,7 @@ internal sealed class FrameDecoder(ClusterId cluster, NodeId self)
             : null;
     }
 
-    private static ClusterStatusResponse? DecodeStatusResponse(Envelope envelope, ref FrameReader reader)
+    private static ClusterStatusResponse? DecodeStatusResponse(FrameEnvelope envelope, ref FrameReader reader)
     {
         ReadOnlyMemory<byte> bytes = reader.Bytes((uint)reader.Remaining);
         if (!ProtobufMessages.HasAtMost(ConfigurationCodec.MaxMembers, ClusterStatusResponseRecord.MembersField, bytes.Span)

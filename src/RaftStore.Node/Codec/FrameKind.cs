@@ -27,7 +27,7 @@ internal enum FrameKind : byte
     AdminRequest = 50,
     AdminResponse = 51,
     StateHash = 52,
-    StateRequest = 53,
+    RepairSnapshotRequest = 53,
 }
 
 /// <summary>The channel of each kind of frame.</summary>
@@ -41,7 +41,7 @@ internal static class FrameKinds
         >= FrameKind.PreVoteRequest and <= FrameKind.TimeoutNow => PeerChannel.Control,
         FrameKind.RoundTripProbe or FrameKind.RoundTripResponse => PeerChannel.Control,
         FrameKind.ClusterStatusRequest or FrameKind.ClusterStatusResponse or FrameKind.AdminRequest or FrameKind.AdminResponse or FrameKind.StateHash
-            or FrameKind.StateRequest or FrameKind.ForwardQueryResponse => PeerChannel.Control,
+            or FrameKind.RepairSnapshotRequest or FrameKind.ForwardQueryResponse => PeerChannel.Control,
         _ => null,
     };
 }

@@ -11,9 +11,9 @@ internal ref struct FrameWriter
     private int _position;
 
     /// <summary>Starts a frame whose message takes <paramref name="messageBytes"/> after the envelope.</summary>
-    public FrameWriter(FrameKind kind, Envelope envelope, int messageBytes)
+    public FrameWriter(FrameKind kind, FrameEnvelope envelope, int messageBytes)
     {
-        _head = GC.AllocateUninitializedArray<byte>(Envelope.MessageOffset + messageBytes);
+        _head = GC.AllocateUninitializedArray<byte>(FrameEnvelope.MessageOffset + messageBytes);
         _head[12] = (byte)kind;
         _head[13] = BodyVersion;
         BinaryPrimitives.WriteUInt16LittleEndian(_head.AsSpan(14), 0);

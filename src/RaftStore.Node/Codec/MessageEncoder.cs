@@ -8,7 +8,7 @@ internal static class MessageEncoder
     /// <summary>Encodes a message, and returns the channel on which to send it.</summary>
     public static PeerFrame Encode(ClusterId cluster, Message message, out PeerChannel channel)
     {
-        Envelope envelope = new(cluster, message.From, message.To, message.Term);
+        FrameEnvelope envelope = new(cluster, message.From, message.To, message.Term);
         channel = message is AppendEntries or ForwardQuery ? PeerChannel.Bulk : PeerChannel.Control;
         return message switch
         {
@@ -32,12 +32,12 @@ internal static class MessageEncoder
             AdminResponse response => EncodeRecord(FrameKind.AdminResponse, envelope, AdminCodec.ToRecord(response)),
             ForwardQuery query => ForwardCodec.Encode(envelope, query),
             StateHashReport report => StateHashCodec.Encode(envelope, report),
-            StateRequest request => Encode(envelope, request),
+            RepairSnapshotRequest request => Encode(envelope, request),
             _ => throw new NotSupportedException($"Unknown message {message.GetType().Name}."),
         };
     }
 
-    private static PeerFrame Encode(Envelope envelope, AppendEntries append)
+    private static PeerFrame Encode(FrameEnvelope envelope, AppendEntries append)
     {
         FrameWriter writer = new(FrameKind.AppendEntries, envelope, 28);
         writer.Entry(append.PrevLog);
@@ -46,7 +46,7 @@ internal static class MessageEncoder
         return writer.Finish(append.Batches);
     }
 
-    private static PeerFrame Encode(Envelope envelope, AppendEntriesResponse response)
+    private static PeerFrame Encode(FrameEnvelope envelope, AppendEntriesResponse response)
     {
         FrameWriter writer = new(FrameKind.AppendEntriesResponse, envelope, 33);
         writer.Bool(response.Success);
@@ -56,7 +56,7 @@ internal static class MessageEncoder
         return writer.Finish();
     }
 
-    private static PeerFrame Encode(Envelope envelope, Heartbeat heartbeat)
+    private static PeerFrame Encode(FrameEnvelope envelope, Heartbeat heartbeat)
     {
         FrameWriter writer = new(FrameKind.Heartbeat, envelope, 40);
         writer.Int64(heartbeat.LeaderCommit);
@@ -67,7 +67,7 @@ internal static class MessageEncoder
         return writer.Finish();
     }
 
-    private static PeerFrame Encode(Envelope envelope, HeartbeatResponse response)
+    private static PeerFrame Encode(FrameEnvelope envelope, HeartbeatResponse response)
     {
         FrameWriter writer = new(FrameKind.HeartbeatResponse, envelope, 27);
         writer.Int64(response.ReadRound);
@@ -79,14 +79,14 @@ internal static class MessageEncoder
         return writer.Finish();
     }
 
-    private static PeerFrame Encode(Envelope envelope, ReadIndexRequest request)
+    private static PeerFrame Encode(FrameEnvelope envelope, ReadIndexRequest request)
     {
         FrameWriter writer = new(FrameKind.ReadIndexRequest, envelope, 8);
         writer.Int64(request.Id.Value);
         return writer.Finish();
     }
 
-    private static PeerFrame Encode(Envelope envelope, ReadIndexResponse response)
+    private static PeerFrame Encode(FrameEnvelope envelope, ReadIndexResponse response)
     {
         FrameWriter writer = new(FrameKind.ReadIndexResponse, envelope, 16);
         writer.Int64(response.Id.Value);
@@ -94,7 +94,7 @@ internal static class MessageEncoder
         return writer.Finish();
     }
 
-    private static PeerFrame Encode(Envelope envelope, InstallSnapshotResponse response)
+    private static PeerFrame Encode(FrameEnvelope envelope, InstallSnapshotResponse response)
     {
         FrameWriter writer = new(FrameKind.InstallSnapshotResponse, envelope, 25);
         writer.Entry(response.LastIncluded);
@@ -103,14 +103,14 @@ internal static class MessageEncoder
         return writer.Finish();
     }
 
-    private static PeerFrame Encode(Envelope envelope, RoundTripProbe probe)
+    private static PeerFrame Encode(FrameEnvelope envelope, RoundTripProbe probe)
     {
         FrameWriter writer = new(FrameKind.RoundTripProbe, envelope, 8);
         writer.Int64(probe.StampMs);
         return writer.Finish();
     }
 
-    private static PeerFrame Encode(Envelope envelope, RoundTripResponse response)
+    private static PeerFrame Encode(FrameEnvelope envelope, RoundTripResponse response)
     {
         FrameWriter writer = new(FrameKind.RoundTripResponse, envelope, 41);
         writer.Int64(response.StampMs);
@@ -122,14 +122,14 @@ internal static class MessageEncoder
         return writer.Finish();
     }
 
-    private static PeerFrame Encode(Envelope envelope, StateRequest request)
+    private static PeerFrame Encode(FrameEnvelope envelope, RepairSnapshotRequest request)
     {
-        FrameWriter writer = new(FrameKind.StateRequest, envelope, 8);
+        FrameWriter writer = new(FrameKind.RepairSnapshotRequest, envelope, 8);
         writer.Int64(request.MinIndex);
         return writer.Finish();
     }
 
-    private static PeerFrame Encode(Envelope envelope, VoteRequest request)
+    private static PeerFrame Encode(FrameEnvelope envelope, VoteRequest request)
     {
         FrameWriter writer = new(FrameKind.VoteRequest, envelope, 17);
         writer.Entry(request.LastLog);
@@ -137,21 +137,21 @@ internal static class MessageEncoder
         return writer.Finish();
     }
 
-    private static PeerFrame EncodeVote(FrameKind kind, Envelope envelope, EntryId lastLog)
+    private static PeerFrame EncodeVote(FrameKind kind, FrameEnvelope envelope, EntryId lastLog)
     {
         FrameWriter writer = new(kind, envelope, 16);
         writer.Entry(lastLog);
         return writer.Finish();
     }
 
-    private static PeerFrame EncodeVote(FrameKind kind, Envelope envelope, bool voteGranted)
+    private static PeerFrame EncodeVote(FrameKind kind, FrameEnvelope envelope, bool voteGranted)
     {
         FrameWriter writer = new(kind, envelope, 1);
         writer.Bool(voteGranted);
         return writer.Finish();
     }
 
-    private static PeerFrame EncodeRecord<T>(FrameKind kind, Envelope envelope, T record)
+    private static PeerFrame EncodeRecord<T>(FrameKind kind, FrameEnvelope envelope, T record)
         where T : class
     {
         byte[] message = ProtobufMessages.Encode(record);

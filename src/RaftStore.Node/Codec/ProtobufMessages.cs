@@ -40,23 +40,23 @@ public static class ProtobufMessages
         return true;
     }
 
-    /// <summary>Encodes a message that <see cref="WireModel"/> knows.</summary>
+    /// <summary>Encodes a message that <see cref="ProtobufTypeModel"/> knows.</summary>
     public static byte[] Encode<T>(T message)
         where T : class
     {
         ArrayBufferWriter<byte> target = new();
-        WireModel.Instance.Serialize(target, message);
+        ProtobufTypeModel.Instance.Serialize(target, message);
         return target.WrittenSpan.ToArray();
     }
 
-    /// <summary>Decodes a message that <see cref="WireModel"/> knows; null if the bytes are malformed.</summary>
+    /// <summary>Decodes a message that <see cref="ProtobufTypeModel"/> knows; null if the bytes are malformed.</summary>
     /// <remarks>The protobuf library throws one of four exception types for malformed input; this method catches them all.</remarks>
     public static T? TryParse<T>(ReadOnlySpan<byte> bytes)
         where T : class
     {
         try
         {
-            return WireModel.Instance.Deserialize<T>(bytes);
+            return ProtobufTypeModel.Instance.Deserialize<T>(bytes);
         }
         catch (Exception malformed) when (malformed is ProtoException or InvalidOperationException or OverflowException or EndOfStreamException)
         {

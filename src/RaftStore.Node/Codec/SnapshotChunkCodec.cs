@@ -12,7 +12,7 @@ internal static class SnapshotChunkCodec
 
     /// <summary>Encodes one chunk.</summary>
     /// <param name="fill">Writes the chunk's data into the frame; called once, on this thread.</param>
-    public static PeerFrame Encode(Envelope envelope, ReadOnlySpan<byte> metadata, long offsetBytes, int dataBytes, SpanFiller fill)
+    public static PeerFrame Encode(FrameEnvelope envelope, ReadOnlySpan<byte> metadata, long offsetBytes, int dataBytes, SpanFiller fill)
     {
         FrameWriter writer = new(FrameKind.InstallSnapshot, envelope, FixedBytes + metadata.Length + dataBytes);
         writer.Int64(offsetBytes);
@@ -23,7 +23,7 @@ internal static class SnapshotChunkCodec
     }
 
     /// <summary>Decodes the message after the envelope.</summary>
-    public static InstallSnapshot? Decode(Envelope envelope, ref FrameReader reader)
+    public static InstallSnapshot? Decode(FrameEnvelope envelope, ref FrameReader reader)
     {
         long offset = reader.Number();
         ReadOnlyMemory<byte> metadataBytes = reader.Bytes(reader.UInt32());

@@ -8,7 +8,7 @@ internal static class StateHashCodec
 {
     private const int MessageBytes = 29;
 
-    public static PeerFrame Encode(Envelope envelope, StateHashReport report)
+    public static PeerFrame Encode(FrameEnvelope envelope, StateHashReport report)
     {
         UInt128 hash = UInt128.Parse(report.State.Hash, NumberStyles.HexNumber, CultureInfo.InvariantCulture);
         FrameWriter writer = new(FrameKind.StateHash, envelope, MessageBytes);
@@ -21,7 +21,7 @@ internal static class StateHashCodec
     }
 
     /// <summary>Decodes the message after the envelope. Returns null if the message is malformed.</summary>
-    public static StateHashReport? Decode(Envelope envelope, ref FrameReader reader)
+    public static StateHashReport? Decode(FrameEnvelope envelope, ref FrameReader reader)
     {
         long index = reader.Number(1);
         ulong lower = reader.UInt64();

@@ -271,7 +271,7 @@ internal sealed class StateRepair : LoopComponent
         _retryAtMs = _context.NowMs + RequestRetryMs;
         if (!core.Leader.IsNone)
         {
-            _context.Outbox.Send(new StateRequest(_context.Self, core.Leader, core.Term, _minIndex));
+            _context.Outbox.Send(new RepairSnapshotRequest(_context.Self, core.Leader, core.Term, _minIndex));
         }
     }
 

@@ -3,22 +3,22 @@ using System.Runtime.InteropServices;
 namespace RaftStore.Node.Fairness;
 
 /// <summary>Orders waiting requests by weighted fair queuing over shuffle-sharded queues. Deterministic, and not thread-safe.</summary>
-/// <remarks>Each connection is hashed to a few FIFO queues, called lanes, as in Kubernetes' API Priority and Fairness (KEP-1040). A request joins its
-/// connection's shortest lane. The lane with the earliest virtual finish time is served next (Demers, Keshav and Shenker, 1989). A request's cost is multiplied
-/// by the number of lanes that its client occupies, so more connections do not give a client a larger share.</remarks>
+/// <remarks>Each connection is hashed to a few FIFO queues, as in Kubernetes' API Priority and Fairness (KEP-1040). A request joins its
+/// connection's shortest queue. The queue with the earliest virtual finish time is served next (Demers, Keshav and Shenker, 1989). A request's cost is
+/// multiplied by the number of queues that its client occupies, so more connections do not give a client a larger share.</remarks>
 internal sealed class FairQueue
 {
-    /// <summary>Bits in a lane number. The chance that busy connections occupy all of another connection's lanes is 0.2 % for 500 busy connections, and below
+    /// <summary>Bits in a queue number. The chance that busy connections occupy all of another connection's queues is 0.2 % for 500 busy connections, and below
     /// 1e-13 for one.</summary>
-    private const int LaneBits = 13;
+    private const int QueueBits = 13;
 
     private const int HandSize = 4;
 
-    private readonly Dictionary<int, Lane> _lanes = [];
-    private readonly Dictionary<string, ClientLoad> _clients = [];
+    private readonly Dictionary<int, FlowQueue> _queues = [];
+    private readonly Dictionary<string, ClientQueueUsage> _clients = [];
 
-    /// <summary>The lanes that have requests, by the virtual finish time of their first request. Ties are served in order of arrival.</summary>
-    private readonly PriorityQueue<Lane, (long Finish, long Sequence)> _active = new();
+    /// <summary>The queues that have requests, by the virtual finish time of their first request. Ties are served in order of arrival.</summary>
+    private readonly PriorityQueue<FlowQueue, (long Finish, long Sequence)> _active = new();
 
     private long _virtualTime;
     private long _sequence;
@@ -33,63 +33,63 @@ internal sealed class FairQueue
     public IEnumerable<(string Client, int Waiting)> Clients =>
         _clients.Where(client => client.Value.Waiting > 0).Select(client => (client.Key, client.Value.Waiting));
 
-    /// <summary>The lanes that have requests, in no particular order.</summary>
-    public IEnumerable<Lane> ActiveLanes => _active.UnorderedItems.Select(item => item.Element);
+    /// <summary>The queues that have requests, in no particular order.</summary>
+    public IEnumerable<FlowQueue> ActiveQueues => _active.UnorderedItems.Select(item => item.Element);
 
-    /// <summary>The request whose turn it is; null if the queue is empty.</summary>
-    public QueuedRequest? Next => _active.TryPeek(out Lane? lane, out _) ? lane.First : null;
+    /// <summary>The request to be served next; null if none is waiting.</summary>
+    public QueuedRequest? Next => _active.TryPeek(out FlowQueue? queue, out _) ? queue.First : null;
 
     public void Enqueue(QueuedRequest request)
     {
-        Lane lane = request.Lane = ShortestLane(request.Flow.Connection);
-        lane.Requests.AddLast(request);
+        FlowQueue queue = request.Queue = ShortestQueue(request.Flow.Connection);
+        queue.Requests.AddLast(request);
         Account(request, 1);
-        if (lane.Requests.Count == 1)
+        if (queue.Requests.Count == 1)
         {
-            Activate(lane);
+            Activate(queue);
         }
     }
 
-    /// <summary>Removes the request whose turn it is, and charges its cost. The queue must not be empty.</summary>
+    /// <summary>Removes the next request, and charges its cost. A request must be waiting.</summary>
     public QueuedRequest Dequeue()
     {
-        Lane lane = _active.Dequeue();
-        QueuedRequest request = lane.First;
-        _virtualTime = Math.Max(_virtualTime, lane.Start);
-        lane.Finish = Math.Max(lane.Start, lane.Finish) + (request.Cost * lane.Weight);
-        lane.Requests.RemoveFirst();
+        FlowQueue queue = _active.Dequeue();
+        QueuedRequest request = queue.First;
+        _virtualTime = Math.Max(_virtualTime, queue.Start);
+        queue.Finish = Math.Max(queue.Start, queue.Finish) + (request.Cost * queue.Weight);
+        queue.Requests.RemoveFirst();
         Account(request, -1);
-        Reactivate(lane);
+        Reactivate(queue);
         return request;
     }
 
-    /// <summary>Removes the first or the last request of an active lane, without charging its cost.</summary>
-    public QueuedRequest Drop(Lane lane, bool isFirst)
+    /// <summary>Removes the first or the last request of an active queue, without charging its cost.</summary>
+    public QueuedRequest Drop(FlowQueue queue, bool isFirst)
     {
-        LinkedListNode<QueuedRequest> node = isFirst ? lane.Requests.First! : lane.Requests.Last!;
+        LinkedListNode<QueuedRequest> node = isFirst ? queue.Requests.First! : queue.Requests.Last!;
         bool wasFirst = node.Previous is null;
-        lane.Requests.Remove(node);
+        queue.Requests.Remove(node);
         Account(node.Value, -1);
         if (wasFirst)
         {
-            _active.Remove(lane, out _, out _);
-            Reactivate(lane);
+            _active.Remove(queue, out _, out _);
+            Reactivate(queue);
         }
 
         return node.Value;
     }
 
-    /// <summary>Finds the lane that would take longest to drain, or null. Skips lanes whose last request cannot be rejected.</summary>
+    /// <summary>Finds the queue that would take longest to drain, or null. Skips queues whose last request cannot be rejected.</summary>
     /// <param name="needsBytes">True to consider only requests that hold memory.</param>
-    public Lane? MostExpensiveLane(bool needsBytes) => ActiveLanes
-        .Where(lane => lane.Requests.Last!.Value is { MaxWaitMs: not null } last && (last.Bytes > 0 || !needsBytes))
-        .MaxBy(lane => lane.Cost * _clients[lane.Owner!].Lanes);
+    public FlowQueue? MostExpensiveQueue(bool needsBytes) => ActiveQueues
+        .Where(queue => queue.Requests.Last!.Value is { MaxWaitMs: not null } last && (last.Bytes > 0 || !needsBytes))
+        .MaxBy(queue => queue.Cost * _clients[queue.Owner!].Queues);
 
-    /// <summary>Clears the lanes' accumulated costs, and frees their memory. The queue must be empty.</summary>
+    /// <summary>Clears the queues' accumulated costs, and frees their memory. No request may be waiting.</summary>
     public void Reset()
     {
-        _lanes.Clear();
-        _lanes.TrimExcess();
+        _queues.Clear();
+        _queues.TrimExcess();
     }
 
     /// <summary>The SplitMix64 finalizer.</summary>
@@ -104,14 +104,14 @@ internal sealed class FairQueue
         }
     }
 
-    private Lane ShortestLane(int connection)
+    private FlowQueue ShortestQueue(int connection)
     {
-        Lane? shortest = null;
+        FlowQueue? shortest = null;
         ulong hand = Mix(connection);
-        for (int i = 0; i < HandSize; i++, hand >>= LaneBits)
+        for (int i = 0; i < HandSize; i++, hand >>= QueueBits)
         {
-            Lane lane = CollectionsMarshal.GetValueRefOrAddDefault(_lanes, (int)(hand % (1 << LaneBits)), out _) ??= new Lane();
-            shortest = shortest is null || (lane.Cost, lane.Finish).CompareTo((shortest.Cost, shortest.Finish)) < 0 ? lane : shortest;
+            FlowQueue queue = CollectionsMarshal.GetValueRefOrAddDefault(_queues, (int)(hand % (1 << QueueBits)), out _) ??= new FlowQueue();
+            shortest = shortest is null || (queue.Cost, queue.Finish).CompareTo((shortest.Cost, shortest.Finish)) < 0 ? queue : shortest;
         }
 
         return shortest!;
@@ -121,43 +121,43 @@ internal sealed class FairQueue
     {
         Count += sign;
         Bytes += sign * request.Bytes;
-        request.Lane!.Cost += sign * request.Cost;
-        ChangeClient(request.Flow.Client, waiting: sign, lanes: 0);
+        request.Queue!.Cost += sign * request.Cost;
+        ChangeClient(request.Flow.Client, waiting: sign, queues: 0);
     }
 
-    /// <summary>Schedules a lane's first request. The request's client becomes the lane's owner.</summary>
-    private void Activate(Lane lane)
+    /// <summary>Schedules a queue's first request. The request's client becomes the queue's owner.</summary>
+    private void Activate(FlowQueue queue)
     {
-        lane.Owner = lane.First.Flow.Client;
-        lane.Weight = ChangeClient(lane.Owner, waiting: 0, lanes: 1);
-        lane.Start = Math.Max(_virtualTime, lane.Finish);
-        _active.Enqueue(lane, (lane.Start + (lane.First.Cost * lane.Weight), _sequence++));
+        queue.Owner = queue.First.Flow.Client;
+        queue.Weight = ChangeClient(queue.Owner, waiting: 0, queues: 1);
+        queue.Start = Math.Max(_virtualTime, queue.Finish);
+        _active.Enqueue(queue, (queue.Start + (queue.First.Cost * queue.Weight), _sequence++));
     }
 
-    private void Reactivate(Lane lane)
+    private void Reactivate(FlowQueue queue)
     {
-        ChangeClient(lane.Owner!, waiting: 0, lanes: -1);
-        if (lane.Requests.Count > 0)
+        ChangeClient(queue.Owner!, waiting: 0, queues: -1);
+        if (queue.Requests.Count > 0)
         {
-            Activate(lane);
+            Activate(queue);
         }
     }
 
-    /// <returns>The number of lanes that the client now occupies.</returns>
-    private int ChangeClient(string client, int waiting, int lanes)
+    /// <returns>The number of queues that the client now occupies.</returns>
+    private int ChangeClient(string client, int waiting, int queues)
     {
-        ref ClientLoad load = ref CollectionsMarshal.GetValueRefOrAddDefault(_clients, client, out _);
-        ClientLoad changed = load = new ClientLoad(load.Waiting + waiting, load.Lanes + lanes);
+        ref ClientQueueUsage load = ref CollectionsMarshal.GetValueRefOrAddDefault(_clients, client, out _);
+        ClientQueueUsage changed = load = new ClientQueueUsage(load.Waiting + waiting, load.Queues + queues);
         if (changed == default)
         {
             _clients.Remove(client);
         }
 
-        return changed.Lanes;
+        return changed.Queues;
     }
 
     /// <summary>One FIFO queue.</summary>
-    internal sealed class Lane
+    internal sealed class FlowQueue
     {
         public LinkedList<QueuedRequest> Requests { get; } = [];
 
@@ -166,21 +166,21 @@ internal sealed class FairQueue
         /// <summary>The total cost of the waiting requests.</summary>
         public long Cost { get; set; }
 
-        /// <summary>The client that sent the lane's most recently scheduled request.</summary>
+        /// <summary>The client that sent the queue's most recently scheduled request.</summary>
         public string? Owner { get; set; }
 
-        /// <summary>The cost multiplier: how many lanes the owner occupied when the lane was last scheduled.</summary>
+        /// <summary>The cost multiplier: how many queues the owner occupied when the queue was last scheduled.</summary>
         public int Weight { get; set; }
 
         /// <summary>The virtual start time of the first request.</summary>
         public long Start { get; set; }
 
-        /// <summary>The virtual finish time of the last request dispatched from this lane.</summary>
+        /// <summary>The virtual finish time of the last request dispatched from this queue.</summary>
         public long Finish { get; set; }
 
         /// <summary>Charges a cost that became known after the request was dispatched.</summary>
         public void Charge(long cost) => Finish += cost * Weight;
     }
 
-    private readonly record struct ClientLoad(int Waiting, int Lanes);
+    private readonly record struct ClientQueueUsage(int Waiting, int Queues);
 }

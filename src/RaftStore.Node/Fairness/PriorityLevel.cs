@@ -7,7 +7,7 @@ namespace RaftStore.Node.Fairness;
 /// <param name="Queued">How many requests have been queued so far.</param>
 /// <param name="Rejected">How many queued requests have been rejected so far.</param>
 /// <param name="Waited">The total time that requests have spent in the queue.</param>
-public readonly record struct LevelLoad(long Seats, long UsedSeats, int Waiting, long Queued, long Rejected, TimeSpan Waited);
+public readonly record struct PriorityLevelStats(long Seats, long UsedSeats, int Waiting, long Queued, long Rejected, TimeSpan Waited);
 
 /// <summary>Limits the concurrency of one kind of work. Running requests hold seats, and the others wait in a <see cref="FairQueue"/>. A request starts if at
 /// least one seat is free, even if it needs several. While nothing waits, taking and releasing seats needs no lock and no allocation. Thread-safe.</summary>
@@ -22,8 +22,8 @@ public sealed class PriorityLevel : IDisposable
     private static readonly TimeSpan SweepInterval = TimeSpan.FromMilliseconds(50);
 
     private readonly Lock _gate = new();
-    private readonly FairQueue _queue = new();
-    private readonly TurnPacer _pacer = new();
+    private readonly FairQueue _fairQueue = new();
+    private readonly ScanPacer _pacer = new();
     private readonly AdaptiveLimit _limit;
     private readonly TimeProvider _time;
     private readonly ITimer _sweeper;
@@ -62,13 +62,13 @@ public sealed class PriorityLevel : IDisposable
     public bool HasFreeSeat => Volatile.Read(ref _waiting) == 0 && Volatile.Read(ref _usedSeats) < Limit;
 
     /// <summary>The current load, and the totals since the start.</summary>
-    public LevelLoad Load
+    public PriorityLevelStats Load
     {
         get
         {
             lock (_gate)
             {
-                return new(Limit, _usedSeats + _usedReserve, _queue.Count, _totals.Queued, _totals.Rejected, TimeSpan.FromMicroseconds(_totals.WaitedUs));
+                return new(Limit, _usedSeats + _usedReserve, _fairQueue.Count, _totals.Queued, _totals.Rejected, TimeSpan.FromMicroseconds(_totals.WaitedUs));
             }
         }
     }
@@ -84,7 +84,7 @@ public sealed class PriorityLevel : IDisposable
 
     /// <summary>Takes seats without waiting. If that fails, await a <see cref="QueuedRequest"/>.</summary>
     /// <remarks>Threads that race for the last seat may all get it. The limit is approximate anyway.</remarks>
-    public bool TryTake(long cost, out Seats seats)
+    public bool TryTake(long cost, out ConcurrencyPermit seats)
     {
         bool isFree = HasFreeSeat;
         seats = isFree ? Take(cost, NowUs) : default;
@@ -96,7 +96,7 @@ public sealed class PriorityLevel : IDisposable
     {
         lock (_gate)
         {
-            return [.. _queue.Clients];
+            return [.. _fairQueue.Clients];
         }
     }
 
@@ -108,29 +108,29 @@ public sealed class PriorityLevel : IDisposable
         lock (_gate)
         {
             request.ArrivedUs = NowUs;
-            _queue.Enqueue(request);
+            _fairQueue.Enqueue(request);
             _totals.Queued++;
-            if (_queue.Next == request && Volatile.Read(ref _usedReserve) + request.Cost <= Limit / ReserveDivisor)
+            if (_fairQueue.Next == request && Volatile.Read(ref _usedReserve) + request.Cost <= Limit / ReserveDivisor)
             {
-                Start(_queue.Dequeue(), request.ArrivedUs, isReserve: true);
+                Start(_fairQueue.Dequeue(), request.ArrivedUs, isReserve: true);
             }
 
-            while (_queue.Count > MaxWaiting || _queue.Bytes > MaxWaitingBytes)
+            while (_fairQueue.Count > MaxWaiting || _fairQueue.Bytes > MaxWaitingBytes)
             {
-                // Reject a request from the lane with the largest backlog, rather than the request that has just arrived.
-                FairQueue.Lane? lane = _queue.MostExpensiveLane(needsBytes: _queue.Count <= MaxWaiting);
-                if (lane is null)
+                // Reject a request from the queue with the largest backlog, rather than the request that has just arrived.
+                FairQueue.FlowQueue? queue = _fairQueue.MostExpensiveQueue(needsBytes: _fairQueue.Count <= MaxWaiting);
+                if (queue is null)
                 {
                     // These requests continue partly sent responses, so they cannot be rejected. The stream and connection limits bound their number.
                     break;
                 }
 
-                long backlogUs = request.ArrivedUs - lane.First.ArrivedUs;
-                Reject(_queue.Drop(lane, isFirst: false), QueueRejection.QueueFull, backlogUs, request.ArrivedUs);
+                long backlogUs = request.ArrivedUs - queue.First.ArrivedUs;
+                Reject(_fairQueue.Drop(queue, isFirst: false), QueueRejection.QueueFull, backlogUs, request.ArrivedUs);
             }
 
             // The exchange is a full fence: either Release sees this request, or Dispatch sees the released seats.
-            Interlocked.Exchange(ref _waiting, _queue.Count);
+            Interlocked.Exchange(ref _waiting, _fairQueue.Count);
             Dispatch(request.ArrivedUs);
             if (!_isSweeping)
             {
@@ -139,7 +139,7 @@ public sealed class PriorityLevel : IDisposable
         }
     }
 
-    internal void Release(in Seats seats, bool isSample, long extraCost)
+    internal void Release(in ConcurrencyPermit seats, bool isSample, long extraCost)
     {
         Interlocked.Add(ref seats.IsReserve ? ref _usedReserve : ref _usedSeats, -seats.Count);
         bool hasWaiters = Volatile.Read(ref _waiting) > 0;
@@ -148,18 +148,18 @@ public sealed class PriorityLevel : IDisposable
             Background?.SlowDown();
         }
 
-        if (hasWaiters || (extraCost > 0 && seats.Lane is not null))
+        if (hasWaiters || (extraCost > 0 && seats.Queue is not null))
         {
             lock (_gate)
             {
-                seats.Lane?.Charge(extraCost);
+                seats.Queue?.Charge(extraCost);
                 Dispatch(NowUs);
             }
         }
     }
 
-    /// <summary>Releases the seats at the end of a turn. If the level is throttled, the release is delayed.</summary>
-    internal void EndTurn(Seats seats, long ranUs, long extraCost)
+    /// <summary>Releases the seats at the end of a time slice. If the level is throttled, the release is delayed.</summary>
+    internal void EndTimeSlice(ConcurrencyPermit seats, long ranUs, long extraCost)
     {
         TimeSpan pause;
         lock (_gate)
@@ -188,10 +188,10 @@ public sealed class PriorityLevel : IDisposable
         }
     }
 
-    private Seats Take(long cost, long nowUs, FairQueue.Lane? lane = null, bool isReserve = false)
+    private ConcurrencyPermit Take(long cost, long nowUs, FairQueue.FlowQueue? queue = null, bool isReserve = false)
     {
         Interlocked.Add(ref isReserve ? ref _usedReserve : ref _usedSeats, cost);
-        return new Seats(this, cost, nowUs, lane) { IsReserve = isReserve };
+        return new ConcurrencyPermit(this, cost, nowUs, queue) { IsReserve = isReserve };
     }
 
     private void Start(QueuedRequest request, long nowUs, bool isReserve)
@@ -202,19 +202,19 @@ public sealed class PriorityLevel : IDisposable
             return;
         }
 
-        request.Seats = Take(request.Cost, nowUs, request.Lane, isReserve);
+        request.Seats = Take(request.Cost, nowUs, request.Queue, isReserve);
         _totals.WaitedUs += nowUs - request.ArrivedUs;
         Resume(request);
     }
 
     private void Dispatch(long nowUs)
     {
-        while (_queue.Count > 0 && Volatile.Read(ref _usedSeats) < Limit)
+        while (_fairQueue.Count > 0 && Volatile.Read(ref _usedSeats) < Limit)
         {
-            Start(_queue.Dequeue(), nowUs, isReserve: false);
+            Start(_fairQueue.Dequeue(), nowUs, isReserve: false);
         }
 
-        Volatile.Write(ref _waiting, _queue.Count);
+        Volatile.Write(ref _waiting, _fairQueue.Count);
     }
 
     private void Reject(QueuedRequest request, QueueRejection reason, long backlogUs, long nowUs)
@@ -231,20 +231,20 @@ public sealed class PriorityLevel : IDisposable
         lock (_gate)
         {
             long nowUs = NowUs;
-            foreach (FairQueue.Lane lane in _queue.ActiveLanes.Where(lane => lane.First.HasExpired(nowUs)).ToArray())
+            foreach (FairQueue.FlowQueue queue in _fairQueue.ActiveQueues.Where(queue => queue.First.HasExpired(nowUs)).ToArray())
             {
-                while (lane.Requests.Count > 0 && lane.First.HasExpired(nowUs))
+                while (queue.Requests.Count > 0 && queue.First.HasExpired(nowUs))
                 {
-                    QueuedRequest expired = _queue.Drop(lane, isFirst: true);
+                    QueuedRequest expired = _fairQueue.Drop(queue, isFirst: true);
                     Reject(expired, QueueRejection.TimedOut, nowUs - expired.ArrivedUs, nowUs);
                 }
             }
 
-            Volatile.Write(ref _waiting, _queue.Count);
-            if (_queue.Count == 0)
+            Volatile.Write(ref _waiting, _fairQueue.Count);
+            if (_fairQueue.Count == 0)
             {
-                // The overload is over, so the lanes' accumulated costs no longer matter.
-                _queue.Reset();
+                // The overload is over, so the queues' accumulated costs no longer matter.
+                _fairQueue.Reset();
                 _isSweeping = false;
                 _sweeper.Change(Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
             }

@@ -5,7 +5,7 @@ namespace RaftStore.Node.Fairness;
 /// <summary>Identifies a request's sender for fair queuing. Each client gets an equal share, which is split among its connections.</summary>
 /// <param name="Client">The client's account or address, as shown to operators.</param>
 /// <param name="Connection">A hash of the connection's identity.</param>
-public readonly record struct Flow(string Client, int Connection);
+public readonly record struct RequestFlowId(string Client, int Connection);
 
 /// <summary>Why a <see cref="PriorityLevel"/> rejected a request.</summary>
 public enum QueueRejection
@@ -21,11 +21,11 @@ public enum QueueRejection
 }
 
 /// <summary>A request that must wait for seats. Await it only once, because awaiting queues the request. The caller resumes on the thread pool. The result is
-/// true if the request has its <see cref="Seats"/>, and false if it was rejected.</summary>
+/// true if the request has its <see cref="ConcurrencyPermit"/>, and false if it was rejected.</summary>
 /// <param name="level">The level whose seats the request needs.</param>
 /// <param name="flow">The sender.</param>
 /// <param name="cost">The number of seats; at least 1.</param>
-public sealed class QueuedRequest(PriorityLevel level, Flow flow, long cost) : ICriticalNotifyCompletion, IThreadPoolWorkItem
+public sealed class QueuedRequest(PriorityLevel level, RequestFlowId flow, long cost) : ICriticalNotifyCompletion, IThreadPoolWorkItem
 {
     private Action? _continuation;
 
@@ -33,7 +33,7 @@ public sealed class QueuedRequest(PriorityLevel level, Flow flow, long cost) : I
     public PriorityLevel Level => level;
 
     /// <summary>The sender.</summary>
-    public Flow Flow => flow;
+    public RequestFlowId Flow => flow;
 
     /// <summary>The number of seats.</summary>
     public long Cost => cost;
@@ -44,11 +44,11 @@ public sealed class QueuedRequest(PriorityLevel level, Flow flow, long cost) : I
     /// <summary>How long the request may wait, in milliseconds. If null, the request is never rejected.</summary>
     public long? MaxWaitMs { get; init; }
 
-    /// <summary>The run time that counts as one unit of extra cost. If set, the seats are held for one turn: until the caller's next await.</summary>
+    /// <summary>The run time that counts as one unit of extra cost. If set, the seats are held for one time slice: until the caller's next await.</summary>
     public TimeSpan? TimePerCost { get; init; }
 
     /// <summary>The granted seats. The caller must release them, unless <see cref="TimePerCost"/> is set.</summary>
-    public Seats Seats { get; internal set; }
+    public ConcurrencyPermit Seats { get; internal set; }
 
     /// <summary>Why the request was rejected.</summary>
     public QueueRejection Rejection { get; internal set; }
@@ -61,7 +61,7 @@ public sealed class QueuedRequest(PriorityLevel level, Flow flow, long cost) : I
 
     internal long ArrivedUs { get; set; }
 
-    internal FairQueue.Lane? Lane { get; set; }
+    internal FairQueue.FlowQueue? Queue { get; set; }
 
     /// <summary>Used by <c>await</c>.</summary>
     public QueuedRequest GetAwaiter() => this;
@@ -87,7 +87,7 @@ public sealed class QueuedRequest(PriorityLevel level, Flow flow, long cost) : I
         if (TimePerCost is { } unit && Rejection == QueueRejection.None)
         {
             long ranUs = level.NowUs - startedUs;
-            level.EndTurn(Seats, ranUs, extraCost: ranUs / (long)unit.TotalMicroseconds);
+            level.EndTimeSlice(Seats, ranUs, extraCost: ranUs / (long)unit.TotalMicroseconds);
         }
     }
 
@@ -95,17 +95,18 @@ public sealed class QueuedRequest(PriorityLevel level, Flow flow, long cost) : I
 }
 
 /// <summary>The seats of one running request. A default instance holds no seats.</summary>
-public readonly struct Seats
+public readonly struct ConcurrencyPermit
 {
     private readonly PriorityLevel? _level;
 
-    internal Seats(PriorityLevel level, long count, long grantedUs, FairQueue.Lane? lane) => (_level, Count, GrantedUs, Lane) = (level, count, grantedUs, lane);
+    internal ConcurrencyPermit(PriorityLevel level, long count, long grantedUs, FairQueue.FlowQueue? queue) =>
+        (_level, Count, GrantedUs, Queue) = (level, count, grantedUs, queue);
 
     internal long Count { get; }
 
     internal long GrantedUs { get; }
 
-    internal FairQueue.Lane? Lane { get; }
+    internal FairQueue.FlowQueue? Queue { get; }
 
     /// <summary>True if the seats are from the level's reserve.</summary>
     internal bool IsReserve { get; init; }

@@ -18,7 +18,7 @@ internal sealed record PeerDisconnectedInput(NodeId Peer);
 internal sealed record PeerDownInput(NodeId Peer);
 
 /// <summary>Reports whether the process is low on memory.</summary>
-internal sealed record MemoryReport(bool IsLow);
+internal sealed record MemoryPressureInput(bool IsLow);
 
 /// <summary>A local request for the current state, for a backup.</summary>
 internal sealed record StateCaptureInput(TaskCompletionSource<CapturedState?> Completion);
@@ -33,4 +33,4 @@ internal sealed record RulesVersionsInput(TaskCompletionSource<IReadOnlyDictiona
 internal sealed record AdminInput(AdminAction Action, TaskCompletionSource<AdminOutcome> Completion, long DeadlineMs);
 
 /// <summary>The process is about to stop.</summary>
-internal sealed record DrainNotice;
+internal sealed record ShutdownInput;

@@ -33,5 +33,5 @@ internal sealed class Outbox(ClusterId cluster, IPeerTransport transport, Counte
     public void Follow(Configuration configuration) => transport.Follow(configuration);
 
     /// <summary>Creates the envelope for a non-Raft message, using the current term.</summary>
-    public Envelope EnvelopeFor(RaftNode core, NodeId to) => new(cluster, core.Id, to, core.Term);
+    public FrameEnvelope EnvelopeFor(RaftNode core, NodeId to) => new(cluster, core.Id, to, core.Term);
 }

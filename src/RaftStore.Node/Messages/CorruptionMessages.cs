@@ -8,4 +8,4 @@ internal sealed record StateHashReport(NodeId From, NodeId To, long Term, StateH
 
 /// <summary>Asks the leader of the given term for a snapshot, to repair the sender's corrupt state.</summary>
 /// <param name="MinIndex">The last entry that the sender has applied; the sender cannot use an older snapshot.</param>
-internal sealed record StateRequest(NodeId From, NodeId To, long Term, long MinIndex) : Message(From, To, Term);
+internal sealed record RepairSnapshotRequest(NodeId From, NodeId To, long Term, long MinIndex) : Message(From, To, Term);

@@ -12,7 +12,7 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
     /// group, and both wait for the higher index.</summary>
     public const int MaxConfirmedGroups = 64;
 
-    private readonly List<ConfirmedBatch> _confirmed = [];
+    private readonly List<ConfirmedReadBatch> _confirmed = [];
     private readonly RevisionWaiters _revisions = new(context);
     private readonly RetryDelay _retryDelay = new();
     private WaiterList<ReadWaiter> _waiting = new();
@@ -32,7 +32,7 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
         get
         {
             int count = _waiting.Count + _pending.Count + _revisions.Count;
-            foreach (ConfirmedBatch confirmed in _confirmed)
+            foreach (ConfirmedReadBatch confirmed in _confirmed)
             {
                 count += confirmed.Reads.Count;
             }
@@ -132,11 +132,11 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
         {
             group = _pending;
             _pending = new WaiterList<ReadWaiter>();
-            _confirmed.Add(new ConfirmedBatch(read.Index, group));
+            _confirmed.Add(new ConfirmedReadBatch(read.Index, group));
             return;
         }
 
-        ConfirmedBatch last = _confirmed[^1];
+        ConfirmedReadBatch last = _confirmed[^1];
         _confirmed[^1] = last with { Index = Math.Max(last.Index, read.Index) };
         MoveAll(_pending, last.Reads);
     }
@@ -193,7 +193,7 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
         _revisions.Refuse(reason);
         FinishAll(_waiting, reason);
         FinishAll(_pending, reason);
-        foreach (ConfirmedBatch confirmed in _confirmed)
+        foreach (ConfirmedReadBatch confirmed in _confirmed)
         {
             FinishAll(confirmed.Reads, reason);
         }
@@ -228,5 +228,5 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
         context.Completions.Add(read, reason);
     }
 
-    private readonly record struct ConfirmedBatch(long Index, WaiterList<ReadWaiter> Reads);
+    private readonly record struct ConfirmedReadBatch(long Index, WaiterList<ReadWaiter> Reads);
 }

@@ -43,7 +43,7 @@ public sealed record QuorumLossRecovery
     public string? Mismatch { get; init; }
 
     /// <summary>The entries that the operator chose to skip; at most <see cref="MaxListed"/>.</summary>
-    public required IReadOnlyList<SkippedEntry> Skipped { get; init; }
+    public required IReadOnlyList<DiscardedLogEntry> Skipped { get; init; }
 
     /// <summary>The total number of client requests among the skipped entries.</summary>
     public required long SkippedRequests { get; init; }
@@ -64,7 +64,7 @@ public sealed record QuorumLossRecovery
         }
 
         SnapshotStore snapshots = SnapshotStore.OpenReadOnly(files, directory.SnapshotPath, identity.Cluster);
-        List<SkippedEntry> skipped = [];
+        List<DiscardedLogEntry> skipped = [];
         long skippedRequests = 0;
         StateReplay replay = new(snapshots, identity.InitialMembers, maxKeptBytes: 0)
         {
@@ -102,7 +102,7 @@ public sealed record QuorumLossRecovery
             skippedRequests += isCommand && KvCommand.CheckRequest(entry.Payload) is null ? 1 : 0;
             if (skipped.Count < MaxListed)
             {
-                skipped.Add(new SkippedEntry(entry.Id, isCommand ? KvCommand.Describe(entry.Payload) : entry.Kind.ToString()));
+                skipped.Add(new DiscardedLogEntry(entry.Id, isCommand ? KvCommand.Describe(entry.Payload) : entry.Kind.ToString()));
             }
         }
     }
@@ -121,4 +121,4 @@ public sealed record QuorumLossRecovery
 /// <summary>An entry that a recovery discards.</summary>
 /// <param name="Id">The entry's index and term.</param>
 /// <param name="Description">The command and its keys, without values.</param>
-public readonly record struct SkippedEntry(EntryId Id, string Description);
+public readonly record struct DiscardedLogEntry(EntryId Id, string Description);

@@ -21,8 +21,8 @@ internal sealed class CoreInputHandler(LoopContext context, LogState log, HeldMe
         inputs.Add<PeerDownInput>(input => context.Counters.LeaderFailures += _core.PeerDown(input.Peer) ? 1 : 0);
         inputs.Add<LogFetchResponse>(_core.LogFetched);
         inputs.Add<InstallSnapshotResponse>(_core.Step);
-        inputs.Add<DrainNotice>(_ => _core.Drain());
-        inputs.Add<MemoryReport>(report => context.IsLowOnMemory = report.IsLow);
+        inputs.Add<ShutdownInput>(_ => _core.Drain());
+        inputs.Add<MemoryPressureInput>(report => context.IsLowOnMemory = report.IsLow);
     }
 
     public override void Tick()

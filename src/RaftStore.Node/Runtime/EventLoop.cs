@@ -43,7 +43,7 @@ internal sealed class EventLoop
     public bool IsReadIndexPending => _components.Reads.IsReadIndexPending;
 
     /// <summary>Selects the threads on which callers' continuations run.</summary>
-    public ResumeMode ResumeMode
+    public ContinuationMode ContinuationMode
     {
         set => _context.Completions.Mode = value;
     }

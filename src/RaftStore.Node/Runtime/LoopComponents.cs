@@ -63,7 +63,7 @@ internal sealed class LoopComponents
             _writes,
             new AutoCompactor(context, CreateProposer(), Applier),
             new LeaseExpirer(context, CreateProposer(), Applier),
-            new RulesUpgrader(context, _rpc, CreateProposer()),
+            new RulesVersionUpgrader(context, _rpc, CreateProposer()),
             new QuotaUpdater(context, _rpc, CreateProposer(), Applier),
             checker,
             _reads,

@@ -192,7 +192,7 @@ public sealed class NodeRuntime : IDisposable
         while (!_isStopping && !IsFatal)
         {
             long startedTicks = Stopwatch.GetTimestamp();
-            _replica.ResumeMode = _policy.ResumeMode;
+            _replica.ContinuationMode = _policy.ContinuationMode;
             _replica.RunOnce(_clock.NowMs, _clock);
             _policy.Worked((long)Stopwatch.GetElapsedTime(startedTicks).TotalMicroseconds);
             if (_log.HasWork && !WriteOrDelegate())

@@ -205,7 +205,7 @@ public sealed class Replica
 
     /// <summary>Reports whether the process is low on memory. Call this only when the value changes. While memory is low, a leader refuses puts, including
     /// forwarded puts (<see cref="RefusalReason.LowOnMemory"/>). A follower is not affected, because it cannot refuse committed entries.</summary>
-    public void ReportMemory(bool isLow) => _inputs.AddEvent(new MemoryReport(isLow));
+    public void ReportMemory(bool isLow) => _inputs.AddEvent(new MemoryPressureInput(isLow));
 
     /// <summary>Reports that a connection to a peer was opened or reopened.</summary>
     public void PeerConnected(NodeId peer, PeerChannel channel) => _inputs.AddEvent(new PeerConnectionChange(peer, channel, IsConnected: true));
@@ -223,7 +223,7 @@ public sealed class Replica
     public void LogCompleted(LogCompletion completion) => _inputs.AddEvent(new LogCompletionInput(completion));
 
     /// <summary>Reports that the process is about to stop, so that the leader does not pick this node as its successor. Requests are still served.</summary>
-    public void Drain() => _inputs.AddEvent(new DrainNotice());
+    public void Drain() => _inputs.AddEvent(new ShutdownInput());
 
     /// <summary>Refuses new requests from now on. Pending requests still complete.</summary>
     public void BeginShutdown() => _inputs.Close();
@@ -245,9 +245,9 @@ public sealed class Replica
     public bool RunOnce(long nowMs, NodeClock? clock = null) => _loop.Run(nowMs, clock);
 
     /// <summary>Selects the threads on which callers' continuations run. Event loop only.</summary>
-    internal ResumeMode ResumeMode
+    internal ContinuationMode ContinuationMode
     {
-        set => _loop.ResumeMode = value;
+        set => _loop.ContinuationMode = value;
     }
 
     /// <summary>The state machine, for simulations in which applying takes time.</summary>

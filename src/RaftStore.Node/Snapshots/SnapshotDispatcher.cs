@@ -12,7 +12,7 @@ internal sealed class SnapshotDispatcher(LoopContext context, LogState log, LogR
 
     public override void Register(InputRouter inputs)
     {
-        inputs.Add<StateRequest>(Handle);
+        inputs.Add<RepairSnapshotRequest>(Handle);
         inputs.Add<InstallSnapshotResponse>(Handle);
         inputs.Add<PeerConnectionChange>(Handle);
         inputs.Add<ChunkReadyEvent>(Handle);
@@ -33,7 +33,7 @@ internal sealed class SnapshotDispatcher(LoopContext context, LogState log, LogR
 
     /// <summary>Handles a member's request for this leader's state. The member retries the request if no chunk arrives; a transfer in progress then resumes at
     /// the member's offset.</summary>
-    private void Handle(StateRequest request)
+    private void Handle(RepairSnapshotRequest request)
     {
         bool isForThisLeader = context.IsLeader && request.Term == context.Core.Term && context.Core.Configuration.IsMember(request.From);
         if (isForThisLeader && scheduler.CanProvide(request.MinIndex))

@@ -132,7 +132,7 @@ internal sealed class SnapshotSenders(NodeOptions options, SnapshotStore store, 
     {
         int bytes = send.NextBytes;
         long offset = send.NextOffset;
-        Envelope envelope = new(options.Cluster, options.Raft.Id, send.Peer, send.Term);
+        FrameEnvelope envelope = new(options.Cluster, options.Raft.Id, send.Peer, send.Term);
         PeerFrame frame = SnapshotChunkCodec.Encode(envelope, send.Metadata, offset, bytes, target => Read(send.File, offset, target));
         rate.Spend(bytes, nowMs);
         send.Sent(bytes, nowMs);

@@ -28,7 +28,7 @@ internal sealed class InlinePolicy
     public bool WritesInline => !_isSlow && !_isOffloading;
 
     /// <summary>Selects the threads on which callers' continuations run.</summary>
-    public ResumeMode ResumeMode => _isOffloading ? ResumeMode.NoneInline : ResumeMode.SomeInline;
+    public ContinuationMode ContinuationMode => _isOffloading ? ContinuationMode.NoneInline : ContinuationMode.SomeInline;
 
     /// <summary>Records the duration of a write with its sync. Called by the thread that writes the log.</summary>
     public void Wrote(long microseconds)

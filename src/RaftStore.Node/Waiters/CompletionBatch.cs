@@ -4,7 +4,7 @@ using System.Diagnostics;
 namespace RaftStore.Node.Waiters;
 
 /// <summary>Selects the threads on which callers' continuations run.</summary>
-internal enum ResumeMode
+internal enum ContinuationMode
 {
     /// <summary>All continuations run on the event loop's thread, because a simulation has no other thread.</summary>
     AllInline,
@@ -35,7 +35,7 @@ internal sealed class CompletionBatch
     private WorkItem? _current;
 
     /// <summary>Selects the threads on which callers' continuations run.</summary>
-    public ResumeMode Mode { get; set; }
+    public ContinuationMode Mode { get; set; }
 
     /// <summary>Work items passed to the thread pool so far.</summary>
     public long WorkItemCount { get; private set; }
@@ -48,7 +48,7 @@ internal sealed class CompletionBatch
     {
         ResultCount++;
         completion.Result = result;
-        if (Mode == ResumeMode.AllInline || (Mode == ResumeMode.SomeInline && completion.ResumeOn == ContinuationThread.EventLoop))
+        if (Mode == ContinuationMode.AllInline || (Mode == ContinuationMode.SomeInline && completion.ResumeOn == ContinuationThread.EventLoop))
         {
             _inline.Add(completion);
         }
@@ -64,7 +64,7 @@ internal sealed class CompletionBatch
         Flush();
         int done = 0;
         long startedTicks = _inline.Count == 0 ? 0 : Stopwatch.GetTimestamp();
-        bool HasTime() => Mode == ResumeMode.AllInline || done == 0 || Stopwatch.GetElapsedTime(startedTicks).TotalMilliseconds < MaxInlineMs;
+        bool HasTime() => Mode == ContinuationMode.AllInline || done == 0 || Stopwatch.GetElapsedTime(startedTicks).TotalMilliseconds < MaxInlineMs;
         for (; done < _inline.Count && HasTime(); done++)
         {
             _inline[done].Deliver();

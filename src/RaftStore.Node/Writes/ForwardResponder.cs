@@ -13,15 +13,15 @@ internal sealed class ForwardResponder(LoopContext context)
     /// overflow the send queue.</summary>
     private const int MaxBytesPerIteration = 64 << 20;
 
-    private readonly List<PeerResponses> _peers = [];
+    private readonly List<PeerResponseBatch> _peers = [];
     private long _iterationBytes;
 
     public void Add(NodeId to, ulong id, ForwardOutcome outcome, in KvResult result = default)
     {
         ForwardedResult entry = new(id, outcome, result);
-        PeerResponses peer = PeerOf(to);
+        PeerResponseBatch peer = PeerOf(to);
         int bytes = ForwardCodec.BytesOf(entry);
-        if (_iterationBytes > MaxBytesPerIteration && bytes > RecentResponses.MaxResponseBytes)
+        if (_iterationBytes > MaxBytesPerIteration && bytes > ForwardResponseCache.MaxResponseBytes)
         {
             entry = new ForwardedResult(id, ForwardOutcome.Unknown, default);
             bytes = ForwardCodec.BytesOf(entry);
@@ -48,7 +48,7 @@ internal sealed class ForwardResponder(LoopContext context)
     /// full. An "unknown" outcome uses the bulk channel, so that it cannot overtake a real response that is merely delayed.</summary>
     public void Resend(ForwardQuery query)
     {
-        RecentResponses recent = PeerOf(query.From).Recent;
+        ForwardResponseCache recent = PeerOf(query.From).Recent;
         List<ForwardedResult> responses = [.. query.Ids.Select(recent.Find).OfType<ForwardedResult>()];
         foreach (ForwardedResult unknown in responses.Where(IsUnknown))
         {
@@ -68,7 +68,7 @@ internal sealed class ForwardResponder(LoopContext context)
     public void Flush()
     {
         _iterationBytes = 0;
-        foreach (PeerResponses peer in _peers)
+        foreach (PeerResponseBatch peer in _peers)
         {
             if (peer.Bytes > 0)
             {
@@ -77,7 +77,7 @@ internal sealed class ForwardResponder(LoopContext context)
         }
     }
 
-    private void Flush(PeerResponses peer)
+    private void Flush(PeerResponseBatch peer)
     {
         Send(peer.To, PeerChannel.Bulk, FrameKind.ForwardResponse, peer.Results);
         peer.Results.Clear();
@@ -88,13 +88,13 @@ internal sealed class ForwardResponder(LoopContext context)
     {
         // Builds from before rules version 2 refuse a frame that includes the applied index.
         long appliedIndex = context.Rules >= RulesVersion.V2 ? context.Core.AppliedIndex : 0;
-        Envelope envelope = context.Outbox.EnvelopeFor(context.Core, to);
+        FrameEnvelope envelope = context.Outbox.EnvelopeFor(context.Core, to);
         context.Outbox.Send(to, channel, ForwardCodec.Encode(envelope, CollectionsMarshal.AsSpan(results), kind, appliedIndex));
     }
 
-    private PeerResponses PeerOf(NodeId id)
+    private PeerResponseBatch PeerOf(NodeId id)
     {
-        foreach (PeerResponses peer in _peers)
+        foreach (PeerResponseBatch peer in _peers)
         {
             if (peer.To == id)
             {
@@ -104,12 +104,12 @@ internal sealed class ForwardResponder(LoopContext context)
 
         // Forget members that have left.
         _peers.RemoveAll(peer => peer.Bytes == 0 && !context.Core.Knows(peer.To));
-        PeerResponses added = new(id);
+        PeerResponseBatch added = new(id);
         _peers.Add(added);
         return added;
     }
 
-    private sealed class PeerResponses(NodeId to)
+    private sealed class PeerResponseBatch(NodeId to)
     {
         public NodeId To { get; } = to;
 
@@ -117,6 +117,6 @@ internal sealed class ForwardResponder(LoopContext context)
 
         public int Bytes { get; set; }
 
-        public RecentResponses Recent { get; } = new();
+        public ForwardResponseCache Recent { get; } = new();
     }
 }

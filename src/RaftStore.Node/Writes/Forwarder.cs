@@ -263,7 +263,7 @@ internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless,
             _frame[i] = _frame[i] with { Id = firstId + (ulong)i };
         }
 
-        Envelope envelope = context.Outbox.EnvelopeFor(context.Core, leader);
+        FrameEnvelope envelope = context.Outbox.EnvelopeFor(context.Core, leader);
         PeerFrame frame = ForwardCodec.Encode(envelope, CollectionsMarshal.AsSpan(_frame), CollectionsMarshal.AsSpan(_traces));
         if (!context.Outbox.Send(leader, PeerChannel.Bulk, frame))
         {

@@ -60,7 +60,7 @@ internal static class MessageChecks
         return previous.Term <= append.Term && IsNumber(previous.Index);
     }
 
-    private static bool IsValid(VoterReport report) => (report.IsHealthy ? IsNumber(report.RoundTripMs) : IsNumberOrNone(report.RoundTripMs))
+    private static bool IsValid(VoterHealthReport report) => (report.IsHealthy ? IsNumber(report.RoundTripMs) : IsNumberOrNone(report.RoundTripMs))
         && IsNumberOrNone(report.BaselineMs) && IsNumber(report.ReachedVoters) && IsNumber(report.ReturnDelayMs);
 
     private static bool IsValid(InstallSnapshot chunk)

@@ -83,7 +83,7 @@ public sealed record TimeoutNow(NodeId From, NodeId To, long Term) : Message(Fro
 public sealed record RoundTripProbe(NodeId From, NodeId To, long Term, long StampMs) : Message(From, To, Term);
 
 /// <summary>The response to <see cref="RoundTripProbe"/>, with the probe's term and timestamp.</summary>
-public sealed record RoundTripResponse(NodeId From, NodeId To, long Term, long StampMs, VoterReport Report) : Message(From, To, Term);
+public sealed record RoundTripResponse(NodeId From, NodeId To, long Term, long StampMs, VoterHealthReport Report) : Message(From, To, Term);
 
 /// <summary>A voter's health and latency, which the leader uses to choose a successor. Times are in milliseconds.</summary>
 /// <param name="IsHealthy">False if the voter is stopping, or recently had a slow disk or could not reach a quorum. If true, <paramref name="RoundTripMs"/> is
@@ -92,7 +92,7 @@ public sealed record RoundTripResponse(NodeId From, NodeId To, long Term, long S
 /// <param name="BaselineMs">The voter's lowest round trip so far; -1 if unknown.</param>
 /// <param name="ReachedVoters">How many other voters respond to this voter's probes.</param>
 /// <param name="ReturnDelayMs">How long the voter must be healthy before it may take over because of its priority.</param>
-public readonly record struct VoterReport(bool IsHealthy, long RoundTripMs, long BaselineMs, long ReachedVoters, long ReturnDelayMs);
+public readonly record struct VoterHealthReport(bool IsHealthy, long RoundTripMs, long BaselineMs, long ReachedVoters, long ReturnDelayMs);
 
 /// <summary>A follower asks the leader for a read index (thesis §6.4). One request serves any number of waiting reads.</summary>
 public sealed record ReadIndexRequest(NodeId From, NodeId To, long Term, ReadId Id) : Message(From, To, Term);

@@ -127,7 +127,7 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
 
     private (int Health, int Priority, bool IsFastest, long MatchIndex) Rank(Progress follower)
     {
-        VoterReport? report = HealthOf(follower);
+        VoterHealthReport? report = HealthOf(follower);
         int health = follower switch
         {
             { MayLead: false } => 0,
@@ -140,12 +140,12 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
     }
 
     // The follower's report if the follower could take over now; otherwise null.
-    private VoterReport? HealthOf(Progress follower)
+    private VoterHealthReport? HealthOf(Progress follower)
         => follower is { MayLead: true, Capacity.IsEnough: true } && Math.Min(follower.MatchIndex, follower.AppliedIndex) >= _caughtUpIndex
             && _roundTrips.ReportOf(follower.Id) is { IsHealthy: true } report ? report : null;
 
     // True if the voter's round trip is close to its own baseline or to the fastest voter's, and it reaches at least as many voters as this node.
-    private bool HasGoodLinks(VoterReport report)
+    private bool HasGoodLinks(VoterHealthReport report)
         => IsCloseTo(report.RoundTripMs, Math.Max(report.BaselineMs, _fastestMs)) && report.ReachedVoters >= _roundTrips.ReachedVoters;
 
     private bool IsProven(Progress follower) => HealthOf(follower) is { } report && follower.HealthyMs >= report.ReturnDelayMs;

@@ -39,7 +39,7 @@ internal sealed class CoreState
         Election = new ElectionTimer(options, this);
         RoundTrips = new RoundTripMonitor(this);
         Backoff = new LeadershipBackoff(this);
-        Evidence = new FailureEvidence(this);
+        Evidence = new LeaderFailureDetector(this);
     }
 
     public RaftOptions Options { get; }
@@ -95,7 +95,7 @@ internal sealed class CoreState
     /// <summary>True once the process is about to stop.</summary>
     public bool IsDraining { get; set; }
 
-    public FailureEvidence Evidence { get; }
+    public LeaderFailureDetector Evidence { get; }
 
     /// <summary>The last entry known to be committed; always the end of a batch, and never past the last entry.</summary>
     public long CommitIndex { get; private set; }

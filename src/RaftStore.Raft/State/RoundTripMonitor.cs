@@ -24,7 +24,7 @@ internal sealed class RoundTripMonitor(CoreState state)
 
     private readonly Queue<(long AtMs, long AtLeastMs, long AtMostMs)> _samples = new();
     private Configuration? _configuration;
-    private Peer[] _peers = [];
+    private PeerRoundTripState[] _peers = [];
     private long _previousTickMs;
     private long _nextRoundMs = long.MinValue;
     private long _healthyFromMs = long.MaxValue;
@@ -50,7 +50,7 @@ internal sealed class RoundTripMonitor(CoreState state)
     public int ReachedVoters { get; private set; }
 
     /// <summary>The latest report from the given voter; null if the voter is unreachable.</summary>
-    public VoterReport? ReportOf(NodeId voter) => Find(voter) is { } peer && IsReached(peer)
+    public VoterHealthReport? ReportOf(NodeId voter) => Find(voter) is { } peer && IsReached(peer)
         ? peer.Report with { BaselineMs = Lower(peer.Report.BaselineMs, peer.BaselineMs) } : null;
 
     public void Tick()
@@ -81,7 +81,7 @@ internal sealed class RoundTripMonitor(CoreState state)
     public void Step(RoundTripProbe probe)
     {
         bool isHealthy = state.NowMs >= _healthyFromMs && !state.IsDraining;
-        var report = new VoterReport(isHealthy, AtMostMs, BaselineMs, ReachedVoters, state.Backoff.ReturnDelayMs);
+        var report = new VoterHealthReport(isHealthy, AtMostMs, BaselineMs, ReachedVoters, state.Backoff.ReturnDelayMs);
         Send(new RoundTripResponse(state.Id, probe.From, probe.Term, probe.StampMs, report));
     }
 
@@ -110,7 +110,7 @@ internal sealed class RoundTripMonitor(CoreState state)
         if (before != _configuration && (before is null || !PlacementOf(before).SequenceEqual(PlacementOf(_configuration))))
         {
             // The voters or their placement changed, so the old round trips may no longer apply. Reset the baselines.
-            _peers = state.IsVoter ? [.. _configuration.AllVoterIds.Where(id => id != state.Id).Select(id => new Peer(id))] : [];
+            _peers = state.IsVoter ? [.. _configuration.AllVoterIds.Where(id => id != state.Id).Select(id => new PeerRoundTripState(id))] : [];
             _samples.Clear();
             (AtLeastMs, AtMostMs, BaselineMs) = (-1, -1, -1);
         }
@@ -159,7 +159,7 @@ internal sealed class RoundTripMonitor(CoreState state)
         }
 
         BaselineMs = Lower(BaselineMs, AtMostMs);
-        foreach (Peer peer in _peers)
+        foreach (PeerRoundTripState peer in _peers)
         {
             ReachedVoters += IsReached(peer) ? 1 : 0;
             Send(new RoundTripProbe(state.Id, peer.Id, state.Term, state.NowMs));
@@ -175,11 +175,11 @@ internal sealed class RoundTripMonitor(CoreState state)
         }
     }
 
-    private bool IsReached(Peer peer) => peer.StampMs >= 0 && state.NowMs - peer.RespondedMs <= SilenceMs;
+    private bool IsReached(PeerRoundTripState peer) => peer.StampMs >= 0 && state.NowMs - peer.RespondedMs <= SilenceMs;
 
-    private Peer? Find(NodeId id)
+    private PeerRoundTripState? Find(NodeId id)
     {
-        foreach (Peer peer in _peers)
+        foreach (PeerRoundTripState peer in _peers)
         {
             if (peer.Id == id)
             {
@@ -190,7 +190,7 @@ internal sealed class RoundTripMonitor(CoreState state)
         return null;
     }
 
-    private sealed class Peer(NodeId id)
+    private sealed class PeerRoundTripState(NodeId id)
     {
         public NodeId Id { get; } = id;
 
@@ -199,7 +199,7 @@ internal sealed class RoundTripMonitor(CoreState state)
 
         public long RespondedMs { get; set; }
 
-        public VoterReport Report { get; set; }
+        public VoterHealthReport Report { get; set; }
 
         /// <summary>The lowest round trip that the peer has reported. It is kept here too, because the peer loses its baseline when it restarts.</summary>
         public long BaselineMs { get; set; } = -1;

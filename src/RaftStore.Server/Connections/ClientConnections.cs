@@ -93,7 +93,7 @@ internal sealed class ClientConnections
 
     private async Task AdmitAsync(ConnectionContext connection, ConnectionDelegate next)
     {
-        IDisposable? ofClient = ClientOutput.Attach(connection, _slowClients, _clients, _node.Clients);
+        IDisposable? ofClient = ClientPipeWriter.Attach(connection, _slowClients, _clients, _node.Clients);
         using ConnectionPermits permits = new(ofClient is null ? null : Limiter.TryAcquire(connection, AddressOf(connection)), ofClient);
         if (ofClient is null)
         {
@@ -120,7 +120,7 @@ internal sealed class ClientConnections
     private Task StartHttpAsync(ConnectionContext connection, ConnectionDelegate next)
     {
         connection.Features.GetRequiredFeature<PendingConnection>().Dispose();
-        Http2Input.Attach(connection, MaxStreams, _log);
+        Http2FrameCountingReader.Attach(connection, MaxStreams, _log);
         return next(connection);
     }
 

@@ -36,7 +36,7 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
         });
     }
 
-    private static ClientInput InputOf(ConnectionContext connection) => (ClientInput)connection.Features.GetRequiredFeature<ClientOutput>().Input;
+    private static ClientPipeReader InputOf(ConnectionContext connection) => (ClientPipeReader)connection.Features.GetRequiredFeature<ClientPipeWriter>().Input;
 
     private SslServerAuthenticationOptions OptionsFor(ConnectionContext connection)
     {

@@ -17,7 +17,7 @@ internal sealed class SlowClientLimiter(int maxPermits)
     private readonly Dictionary<IPAddress, int> _countByClient = [];
 
     /// <summary>The slow connections that still have the normal stall timeout.</summary>
-    private readonly HashSet<ClientOutput> _withLongTimeout = [];
+    private readonly HashSet<ClientPipeWriter> _withLongTimeout = [];
     private int _count;
 
     /// <summary>The number of permits for a process with this much memory. Slow connections may use an eighth of the memory, up to 128 MiB.</summary>
@@ -27,7 +27,7 @@ internal sealed class SlowClientLimiter(int maxPermits)
     /// <returns>Null, or the error to respond with. The connection is closed after the error.</returns>
     public static Problem? Check(HttpContext context)
     {
-        if (context.Features.Get<ClientOutput>() is not { HasCapacity: false })
+        if (context.Features.Get<ClientPipeWriter>() is not { HasCapacity: false })
         {
             return null;
         }
@@ -47,7 +47,7 @@ internal sealed class SlowClientLimiter(int maxPermits)
 
     /// <summary>Takes a permit for a slow connection.</summary>
     /// <returns>False if no permit is free. Otherwise the caller must release the permit with <see cref="Leave"/>.</returns>
-    public bool TryEnter(ClientOutput connection)
+    public bool TryEnter(ClientPipeWriter connection)
     {
         lock (_gate)
         {
@@ -61,7 +61,7 @@ internal sealed class SlowClientLimiter(int maxPermits)
             _withLongTimeout.Add(connection);
             if (++_count > MaxWithLongTimeout)
             {
-                foreach (ClientOutput waiting in _withLongTimeout)
+                foreach (ClientPipeWriter waiting in _withLongTimeout)
                 {
                     waiting.ShortenTimeout();
                 }
@@ -74,7 +74,7 @@ internal sealed class SlowClientLimiter(int maxPermits)
     }
 
     /// <summary>Releases the permit when the client resumes reading or disconnects.</summary>
-    public void Leave(ClientOutput connection)
+    public void Leave(ClientPipeWriter connection)
     {
         lock (_gate)
         {

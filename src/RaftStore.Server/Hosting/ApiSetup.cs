@@ -33,7 +33,7 @@ internal static class ApiSetup
         app.UseMiddleware<RequestValidationMiddleware>();
         app.UseMiddleware<NodeStateMiddleware>();
         app.UseMiddleware<AccessControlMiddleware>();
-        app.UseMiddleware<LongRunningMiddleware>();
+        app.UseMiddleware<LongRunningLimitMiddleware>();
         app.UseMiddleware<LeaderRedirectMiddleware>();
         app.UseMiddleware<WriteGuardMiddleware>();
 

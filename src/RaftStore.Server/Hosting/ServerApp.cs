@@ -85,7 +85,7 @@ internal static class ServerApp
         services.AddSingleton<NodeQuota>();
         services.AddSingleton<NodeService>();
         services.AddSingleton<TrafficSampler>();
-        services.AddSingleton<PrefixService>();
+        services.AddSingleton<KeyTreeService>();
         services.AddSingleton<KvService>();
         services.AddSingleton<WatchService>();
         services.AddSingleton<LeaseService>();

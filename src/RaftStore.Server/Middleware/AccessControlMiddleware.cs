@@ -23,7 +23,7 @@ internal sealed class AccessControlMiddleware(
         }
 
         Problem? rateLimited = IsRateLimited(request, caller) ? limits.TakeRequest(ClientOf(context, caller)) : null;
-        problem = rateLimited ?? problem ?? permissions.Check(new ServiceCall(caller, request.Permission));
+        problem = rateLimited ?? problem ?? permissions.Check(new ServiceCallContext(caller, request.Permission));
         if (request.Policy.DefersAuthentication && problem?.Type == ProblemType.Unauthenticated)
         {
             (caller, problem) = (caller with { Refusal = problem }, null);
@@ -62,7 +62,7 @@ internal sealed class AccessControlMiddleware(
     private static ClientId ClientOf(HttpContext context, Caller caller)
     {
         ClientId client = ClientId.Of(caller);
-        if (context.Features.Get<ClientOutput>()?.Meter is { } meter)
+        if (context.Features.Get<ClientPipeWriter>()?.Meter is { } meter)
         {
             meter.Client = client;
         }
@@ -75,7 +75,7 @@ internal sealed class AccessControlMiddleware(
     {
         RequiredPermission exempt = (caller.IsAuthenticated ? request.Policy.RateLimitExemption : null)
             ?? (request.Permission & (RequiredPermission)AdminPermissions.All);
-        return !request.Policy.IsUnmetered && (exempt == RequiredPermission.None || permissions.Check(new ServiceCall(caller, exempt)) is not null);
+        return !request.Policy.IsUnmetered && (exempt == RequiredPermission.None || permissions.Check(new ServiceCallContext(caller, exempt)) is not null);
     }
 }
 

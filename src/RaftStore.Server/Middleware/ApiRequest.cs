@@ -31,7 +31,7 @@ internal sealed record ApiRequest(RequestTarget Target, EndpointPolicy Policy)
     public Problem? Problem { get; set; }
 
     /// <summary>The context for calls to the services.</summary>
-    public ServiceCall Call => new(Caller, Permission) { Guard = Guard, Audit = Audit };
+    public ServiceCallContext Call => new(Caller, Permission) { Guard = Guard, Audit = Audit };
 
     /// <summary>True if the request may come from an unauthenticated client. Such a request must be small, so that it cannot exhaust the memory budget that all
     /// clients share.</summary>

@@ -18,7 +18,7 @@ internal sealed class BodyBuffer(RequestBodyBudget arriving) : IDisposable
     public int Length => _length;
 
     /// <summary>The bookkeeping for a body that has not arrived completely.</summary>
-    public PendingBody Arrival { get; } = new();
+    public PendingRequestBody Arrival { get; } = new();
 
     /// <summary>The complete body; valid until <see cref="Dispose"/>.</summary>
     public ReadOnlyMemory<byte> Bytes => _whole.AsMemory(_prefixBytes, _length);

@@ -28,7 +28,7 @@ internal sealed class RequestBodyBudget : IDisposable
     private readonly Lock _gate = new();
 
     /// <summary>The arriving bodies, ordered by their last progress, oldest first.</summary>
-    private readonly LinkedList<PendingBody> _bodies = new();
+    private readonly LinkedList<PendingRequestBody> _bodies = new();
 
     private readonly Dictionary<IPAddress, long> _bytesByClient = [];
     private long _bytes;
@@ -68,7 +68,7 @@ internal sealed class RequestBodyBudget : IDisposable
 
     /// <summary>Reserves memory for more of a body, if necessary by aborting another body.</summary>
     /// <returns>False if there is no memory now, or this body itself was aborted.</returns>
-    public bool TryReserve(PendingBody body, int bytes)
+    public bool TryReserve(PendingRequestBody body, int bytes)
     {
         if (body.Node.List is null && body.AbortReason is null && _isShortOfMemory())
         {
@@ -106,7 +106,7 @@ internal sealed class RequestBodyBudget : IDisposable
     }
 
     /// <summary>Records how much of a body has arrived.</summary>
-    public void Advance(PendingBody body, int valueBytes)
+    public void Advance(PendingRequestBody body, int valueBytes)
     {
         if (valueBytes - body.BytesAtProgress < StepBytes)
         {
@@ -126,7 +126,7 @@ internal sealed class RequestBodyBudget : IDisposable
     }
 
     /// <summary>Stops tracking a body: it is complete, or its request has ended.</summary>
-    public void Leave(PendingBody body)
+    public void Leave(PendingRequestBody body)
     {
         // This check needs no lock, because only the request that owns the body adds it to the list.
         if (body.Node.List is not null)
@@ -150,9 +150,9 @@ internal sealed class RequestBodyBudget : IDisposable
         }
     }
 
-    private PendingBody? FindVictim(PendingBody newcomer, int bytes)
+    private PendingRequestBody? FindVictim(PendingRequestBody newcomer, int bytes)
     {
-        PendingBody? slowest = _bodies.FirstOrDefault(body => body != newcomer);
+        PendingRequestBody? slowest = _bodies.FirstOrDefault(body => body != newcomer);
         if (slowest is null || HasStalledFor(slowest, StallTimeoutUnderPressure))
         {
             return slowest;
@@ -164,9 +164,9 @@ internal sealed class RequestBodyBudget : IDisposable
         return held > _bytesByClient.GetValueOrDefault(newcomer.Client) + bytes ? _bodies.First(body => body.Client.Equals(client)) : null;
     }
 
-    private bool HasStalledFor(PendingBody body, TimeSpan timeout) => _time.GetElapsedTime(body.ProgressTimestamp) >= timeout;
+    private bool HasStalledFor(PendingRequestBody body, TimeSpan timeout) => _time.GetElapsedTime(body.ProgressTimestamp) >= timeout;
 
-    private void Abort(PendingBody body, ProblemType type, string why)
+    private void Abort(PendingRequestBody body, ProblemType type, string why)
     {
         body.AbortReason = new Problem(type, why);
         Remove(body);
@@ -175,7 +175,7 @@ internal sealed class RequestBodyBudget : IDisposable
         body.Reader.CancelPendingRead();
     }
 
-    private void Add(PendingBody body, long bytes)
+    private void Add(PendingRequestBody body, long bytes)
     {
         body.ReservedBytes += bytes;
         _bytes += bytes;
@@ -190,7 +190,7 @@ internal sealed class RequestBodyBudget : IDisposable
         }
     }
 
-    private void Remove(PendingBody body)
+    private void Remove(PendingRequestBody body)
     {
         if (body.Node.List is not null)
         {

@@ -14,7 +14,7 @@ internal sealed class RequestValidationMiddleware(RequestDelegate next, ServerSe
     {
         if (HttpProtocol.IsHttp2(context.Request.Protocol))
         {
-            context.Features.Get<FrameBudget>()?.NoteRequest();
+            context.Features.Get<Http2FrameRateLimiter>()?.NoteRequest();
         }
         else if (settings.Tls?.Authorities is not null && ClientTls.IsDistrusted(context))
         {

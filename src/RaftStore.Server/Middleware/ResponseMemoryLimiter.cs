@@ -17,7 +17,7 @@ internal static class ResponseMemoryLimiter
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
 
     /// <summary>The owner that is charged for a request's memory: the request's connection.</summary>
-    public static object OwnerOf(HttpContext context) => context.Features.Get<ClientOutput>() ?? (object)context.Connection;
+    public static object OwnerOf(HttpContext context) => context.Features.Get<ClientPipeWriter>() ?? (object)context.Connection;
 
     /// <summary>Reserves memory for a response before the response is built, and waits if necessary.</summary>
     /// <returns>Null, or the error to respond with.</returns>
@@ -61,22 +61,22 @@ internal static class ResponseMemoryLimiter
     public static ValueTask<bool> SendAsync(this PipeWriter writer) => writer.UnflushedBytes < SendBytes ? ValueTask.FromResult(true) : FlushAsync(writer);
 
     /// <summary>Like <see cref="SendAsync(PipeWriter)"/>, but yields to other requests after each flush (fair queuing).</summary>
-    public static ValueTask<bool> SendInTurnsAsync(this HttpResponse response) =>
+    public static ValueTask<bool> SendAndYieldAsync(this HttpResponse response) =>
         response.BodyWriter.UnflushedBytes < SendBytes ? ValueTask.FromResult(true) : FlushAndYieldAsync(response);
 
-    /// <inheritdoc cref="FairQueuing.NextTurn"/>
-    public static ScanTurn NextTurn(this HttpContext context) =>
-        context.Features.Get<ApiRequest>() is { Fairness: { } fairness } request ? fairness.NextTurn(request.Caller) : default;
+    /// <inheritdoc cref="FairQueuing.NextTimeSlice"/>
+    public static ScanTimeSlice NextTimeSlice(this HttpContext context) =>
+        context.Features.Get<ApiRequest>() is { Fairness: { } fairness } request ? fairness.NextTimeSlice(request.Caller) : default;
 
     /// <summary>Queues the parsing of a large JSON body like a scan, because it takes as much CPU time as one slice of a scan.</summary>
     /// <returns>Null, or the error to respond with. The body counts towards the queue's memory while it waits.</returns>
-    public static ValueTask<Problem?> TurnToParseAsync(this ApiRequest request, int bodyBytes) =>
-        bodyBytes > ChunkBytes && request.Fairness is { } fairness ? fairness.FirstTurnAsync(request.Call, bodyBytes) : default;
+    public static ValueTask<Problem?> WaitToParseAsync(this ApiRequest request, int bodyBytes) =>
+        bodyBytes > ChunkBytes && request.Fairness is { } fairness ? fairness.FirstTimeSliceAsync(request.Call, bodyBytes) : default;
 
     private static async ValueTask<bool> FlushAndYieldAsync(HttpResponse response)
     {
         bool isOpen = await FlushAsync(response.BodyWriter);
-        await response.HttpContext.NextTurn();
+        await response.HttpContext.NextTimeSlice();
         return isOpen;
     }
 

@@ -62,7 +62,7 @@ internal sealed class ServerMetrics(
         Member("raftstore_read_replica", "1 if this node is a read replica.", () => Flag(node.IsReadReplica));
         Member("raftstore_zone_loss_survivable", "1 if the voters outside `lost_zone` are a quorum, whether or not they are up now.", "lost_zone", () =>
         {
-            var zones = ZoneTolerance.Of(node.Status.Configuration);
+            var zones = ZoneFailureTolerance.Of(node.Status.Configuration);
             return zones.Zones.Select(zone => (zone, (double)Flag(zones.Survives(zone))));
         });
         Member("raftstore_raft_staleness_seconds", "The maximum staleness of a read on this node. Missing until a leader has contacted the node.",
@@ -172,7 +172,7 @@ internal sealed class ServerMetrics(
         Level("raftstore_queue_wait_seconds_total", "The time that those requests waited, by priority `level`.", load => load.Waited.TotalSeconds);
         Level("raftstore_queue_rejected_total", "Requests that left the queue with 429, by priority `level`.", load => load.Rejected);
 
-        void Level(string name, string help, Func<LevelLoad, double> read) =>
+        void Level(string name, string help, Func<PriorityLevelStats, double> read) =>
             Add(name, help, "level", () => fairness.Levels.Select(level => (level.Name, read(level.Load))));
     }
 

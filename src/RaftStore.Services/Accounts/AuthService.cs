@@ -30,7 +30,7 @@ internal sealed class AuthService(KvService store, Authorizer permissions, Passw
     private static long NowMs => TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
 
     /// <summary>Reads the newest users, roles and tokens.</summary>
-    public async ValueTask<(AuthView? Rules, Problem? Problem)> ReadAsync(ServiceCall call)
+    public async ValueTask<(AuthView? Rules, Problem? Problem)> ReadAsync(ServiceCallContext call)
     {
         ReadOutcome read = await store.ReadAsync(call, default);
         return (read.Problem is null ? read.View!.Table<AuthView>() : null, read.Problem);
@@ -39,7 +39,7 @@ internal sealed class AuthService(KvService store, Authorizer permissions, Passw
     /// <summary>Changes users, roles and tokens.</summary>
     /// <param name="decide">Decides what to change. Called again if another change was applied in the meantime.</param>
     /// <returns>The error, or null on success.</returns>
-    public async ValueTask<Problem?> ChangeAsync(ServiceCall call, Func<AuthView, AuthDecision> decide)
+    public async ValueTask<Problem?> ChangeAsync(ServiceCallContext call, Func<AuthView, AuthDecision> decide)
     {
         while (true)
         {
@@ -71,19 +71,19 @@ internal sealed class AuthService(KvService store, Authorizer permissions, Passw
     }
 
     /// <summary>Turns authentication on or off.</summary>
-    public ValueTask<Problem?> SwitchAsync(ServiceCall call, bool isOn) =>
+    public ValueTask<Problem?> SwitchAsync(ServiceCallContext call, bool isOn) =>
         ChangeAsync(call, rules => new AuthDecision(rules.IsEnabled == isOn ? null : new AuthChange(rules.Revision, isOn), null));
 
     /// <summary>Creates a user, or changes an existing one.</summary>
     /// <param name="password">The new password; null to keep the present one.</param>
     /// <param name="roles">The names of the user's roles; null to keep the current roles.</param>
     /// <param name="condition">Whether the user must already exist, or must not exist.</param>
-    public ValueTask<Problem?> PutUserAsync(ServiceCall call, string name, string? password, IReadOnlyList<string>? roles, KvConditionKind condition)
+    public ValueTask<Problem?> PutUserAsync(ServiceCallContext call, string name, string? password, IReadOnlyList<string>? roles, KvConditionKind condition)
         => PutUserAsync(call, name, roles, condition, _ => password is null ? default : passwords.HashAsync(password));
 
     /// <summary>Creates or changes a user, with a password hash that the caller provides.</summary>
     /// <param name="makeHash">Receives the existing user, if any. Returns the new hash, null to keep the current hash, or an error.</param>
-    public async ValueTask<Problem?> PutUserAsync(ServiceCall call, string name, IReadOnlyList<string>? roles, KvConditionKind condition,
+    public async ValueTask<Problem?> PutUserAsync(ServiceCallContext call, string name, IReadOnlyList<string>? roles, KvConditionKind condition,
         Func<AuthAccount?, ValueTask<(string? Hash, Problem? Problem)>> makeHash)
     {
         // Refuse early, because hashing is slow.
@@ -133,7 +133,7 @@ internal sealed class AuthService(KvService store, Authorizer permissions, Passw
 
     /// <summary>Creates a machine token.</summary>
     /// <param name="lifeMs">The token's lifetime in milliseconds; 0 for no expiry.</param>
-    public async ValueTask<(NewToken? Made, Problem? Problem)> MakeTokenAsync(ServiceCall call, string name, IReadOnlyList<string> roles, long lifeMs)
+    public async ValueTask<(NewToken? Made, Problem? Problem)> MakeTokenAsync(ServiceCallContext call, string name, IReadOnlyList<string> roles, long lifeMs)
     {
         NewToken made = new(TokenHash.NewToken(), lifeMs == 0 ? 0 : NowMs + lifeMs);
         Problem? refused = await ChangeAsync(call, rules => rules.FindToken(name) is not null
@@ -150,12 +150,12 @@ internal sealed class AuthService(KvService store, Authorizer permissions, Passw
     }
 
     /// <summary>Checks a user's password and issues a token.</summary>
-    public async ValueTask<(NewToken? Made, Problem? Problem)> LogInAsync(ServiceCall asked, string user, string password)
+    public async ValueTask<(NewToken? Made, Problem? Problem)> LogInAsync(ServiceCallContext asked, string user, string password)
     {
         asked.Audit?.NoteAbout(user);
 
         // Use the cluster's latest users, because this node may be behind.
-        ServiceCall call = new(Caller.Cluster, RequiredPermission.Authenticated) { WaitsForLeader = asked.WaitsForLeader };
+        ServiceCallContext call = new(Caller.Cluster, RequiredPermission.Authenticated) { WaitsForLeader = asked.WaitsForLeader };
         (AuthView? rules, Problem? unread) = await ReadAsync(call);
         if (rules is null)
         {
@@ -169,13 +169,13 @@ internal sealed class AuthService(KvService store, Authorizer permissions, Passw
         }
 
         NewToken made = new(TokenHash.NewToken(), NowMs + settings.LoginMs);
-        Login login = new(TokenHash.Of(made.Token).Value, account.Number, account.SecretRevision, made.ExpiresMs);
+        LoginSession login = new(TokenHash.Of(made.Token).Value, account.Number, account.SecretRevision, made.ExpiresMs);
         ChangeOutcome outcome = await store.WriteAsync(call, new LoginCommand(login, NowMs));
         return outcome.Problem is { } refused ? (null, refused) : (made, null);
     }
 
     /// <summary>Changing a user requires the 'auth' permission, unless the user only changes their own existing password.</summary>
-    private static Problem? AuthorizeUserChange(in ServiceCall call, AuthView rules, string name, IReadOnlyList<string>? roles)
+    private static Problem? AuthorizeUserChange(in ServiceCallContext call, AuthView rules, string name, IReadOnlyList<string>? roles)
     {
         if (rules.FindUser(name) is { Secret.Length: > 0 } user && user.Number == call.Caller.Account && roles?.SequenceEqual(user.Roles) != false)
         {

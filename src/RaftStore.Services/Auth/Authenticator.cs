@@ -20,7 +20,7 @@ internal sealed class Authenticator(NodeHost host, Authorizer permissions, Passw
     private readonly ConditionalWeakTable<X509Certificate2, string> _names = [];
 
     /// <summary>A cache of recently validated tokens. An entry is valid only until the auth rules change.</summary>
-    private readonly ConcurrentDictionary<string, KnownToken> _known = new(StringComparer.Ordinal);
+    private readonly ConcurrentDictionary<string, ValidatedToken> _known = new(StringComparer.Ordinal);
 
     /// <summary>Checks a name and a password.</summary>
     public async ValueTask<(Caller Caller, Problem? Problem)> LogInAsync(string user, string password, IPAddress? from)
@@ -62,7 +62,7 @@ internal sealed class Authenticator(NodeHost host, Authorizer permissions, Passw
     public ValueTask<(Caller Caller, Problem? Problem)> IdentifyAsync(Caller anonymous, AuthView? rules, string presented, bool extendsLogin)
     {
         ReadOnlySpan<char> token = (presented.StartsWith(Bearer, StringComparison.OrdinalIgnoreCase) ? presented.AsSpan(Bearer.Length) : presented).Trim();
-        if (!_known.GetAlternateLookup<ReadOnlySpan<char>>().TryGetValue(token, out KnownToken? known) || known.Rules != rules || known.ExpiresMs <= NowMs)
+        if (!_known.GetAlternateLookup<ReadOnlySpan<char>>().TryGetValue(token, out ValidatedToken? known) || known.Rules != rules || known.ExpiresMs <= NowMs)
         {
             return FindAsync(anonymous, token.ToString(), extendsLogin);
         }
@@ -76,7 +76,7 @@ internal sealed class Authenticator(NodeHost host, Authorizer permissions, Passw
     }
 
     /// <summary>Extends a login in the background. The new expiry includes an extra 1/8 of the TTL, so most requests need no log entry.</summary>
-    private void Extend(KnownToken known)
+    private void Extend(ValidatedToken known)
     {
         (long nowMs, long extendedMs) = (NowMs, Volatile.Read(ref known.ExtendedMs));
         long expiresMs = nowMs + settings.LoginMs + (settings.LoginMs / 8);
@@ -84,7 +84,7 @@ internal sealed class Authenticator(NodeHost host, Authorizer permissions, Passw
         {
             _ = Task.Run(async () =>
             {
-                LoginCommand command = LoginCommand.Extend(new Login(known.Hash, known.Caller.Account, known.Caller.SecretRevision, expiresMs));
+                LoginCommand command = LoginCommand.Extend(new LoginSession(known.Hash, known.Caller.Account, known.Caller.SecretRevision, expiresMs));
                 ReadOnlyMemory<byte> acting = AuthorizedCommand.Encode(Caller.Cluster.Account, command.Encode().Span);
                 if ((await host.StartedReplica.WriteAsync(acting, host.Clock.NowMs + settings.RequestTimeoutMs)).Certainty != WriteCertainty.Applied)
                 {
@@ -124,7 +124,7 @@ internal sealed class Authenticator(NodeHost host, Authorizer permissions, Passw
         }
 
         Caller caller = CallerOf(account, anonymous);
-        KnownToken known = _known[token] = new(rules, caller, hash.Value, expiresMs) { ExtendedMs = account.IsToken ? long.MaxValue : expiresMs };
+        ValidatedToken known = _known[token] = new(rules, caller, hash.Value, expiresMs) { ExtendedMs = account.IsToken ? long.MaxValue : expiresMs };
         if (extendsLogin)
         {
             Extend(known);
@@ -152,7 +152,7 @@ internal sealed class Authenticator(NodeHost host, Authorizer permissions, Passw
         }
 
         AuthAccount? account;
-        if (host.Replica?.View?.Table<LoginsView>().TryFind(hash.Value, out Login login) == true)
+        if (host.Replica?.View?.Table<LoginsView>().TryFind(hash.Value, out LoginSession login) == true)
         {
             account = rules.Find(login.Account) is { } user && user.SecretRevision == login.SecretRevision ? user : null;
             expiresMs = login.ExpiresMs;
@@ -181,7 +181,7 @@ internal sealed class Authenticator(NodeHost host, Authorizer permissions, Passw
 
     /// <summary>A valid token.</summary>
     /// <param name="Rules">The auth rules that validated the token. When the rules change, the node validates the token again.</param>
-    private sealed record KnownToken(AuthView Rules, Caller Caller, UInt128 Hash, long ExpiresMs)
+    private sealed record ValidatedToken(AuthView Rules, Caller Caller, UInt128 Hash, long ExpiresMs)
     {
         /// <summary>The token's latest expiry time, including extensions that this node has proposed. A machine token is never extended.</summary>
         public long ExtendedMs;

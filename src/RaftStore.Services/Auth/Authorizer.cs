@@ -23,10 +23,10 @@ internal sealed class Authorizer(NodeHost host)
 
     /// <summary>Checks a call against this node's local auth rules.</summary>
     /// <returns>Null if the caller has the required permission; otherwise the error.</returns>
-    public Problem? Check(in ServiceCall call) => Check(call, Rules);
+    public Problem? Check(in ServiceCallContext call) => Check(call, Rules);
 
     /// <summary>Checks a call against the cluster's newest auth rules. Use this for changes whose permissions the state machine does not check.</summary>
-    public async ValueTask<Problem?> CheckNewestAsync(ServiceCall call, long deadlineMs) =>
+    public async ValueTask<Problem?> CheckNewestAsync(ServiceCallContext call, long deadlineMs) =>
         OutcomeMapper.BeforeWrite(await host.StartedReplica.ConfirmReadAsync(deadlineMs)) ?? Check(call);
 
     /// <summary>Records that this node has confirmed with a quorum that its state is current.</summary>
@@ -45,7 +45,7 @@ internal sealed class Authorizer(NodeHost host)
 
     /// <summary>Checks a call.</summary>
     /// <param name="rules">The users and roles. Null if the node has loaded no data yet; every call is then allowed.</param>
-    public static Problem? Check(in ServiceCall call, AuthView? rules)
+    public static Problem? Check(in ServiceCallContext call, AuthView? rules)
     {
         if (call.Permission == RequiredPermission.None || rules is not { IsEnabled: true })
         {

@@ -251,7 +251,7 @@ internal sealed class BackupScheduler
 
         long archived = _writer.ArchivedRevision;
         _expectedChanges = archived >= _expectedChanges.Revision ? (view.Revision, NowMs) : _expectedChanges;
-        bool hasNewTables = ChangeWriter.HashOfTables(view) != _writer.ArchivedTables;
+        bool hasNewTables = ChangeArchiveWriter.HashOfTables(view) != _writer.ArchivedTables;
         if (!_isLeader)
         {
             // ArchivedTables is zero until this node writes to the target. Until then, the node cannot tell whether the users and settings are archived.

@@ -19,7 +19,7 @@ internal sealed class BackupService(NodeHost host, Authorizer permissions, Serve
 
     /// <summary>Captures the state, and passes it to <paramref name="send"/>.</summary>
     /// <returns>Null, or why nothing was sent.</returns>
-    public async ValueTask<Problem?> SendAsync(ServiceCall call, bool isStale, Func<CapturedState, Task> send)
+    public async ValueTask<Problem?> SendAsync(ServiceCallContext call, bool isStale, Func<CapturedState, Task> send)
     {
         try
         {
@@ -44,7 +44,7 @@ internal sealed class BackupService(NodeHost host, Authorizer permissions, Serve
         }
     }
 
-    private async ValueTask<Problem?> CaptureAndSendAsync(Replica replica, ServiceCall call, bool isStale, Func<CapturedState, Task> send)
+    private async ValueTask<Problem?> CaptureAndSendAsync(Replica replica, ServiceCallContext call, bool isStale, Func<CapturedState, Task> send)
     {
         long deadlineMs = Math.Min(call.DeadlineMs, host.Clock.NowMs + settings.RequestTimeoutMs);
         if ((isStale ? permissions.CheckCaughtUp() : OutcomeMapper.OfRead(await replica.ConfirmReadAsync(deadlineMs))) is { } refused)

@@ -23,7 +23,7 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
     /// <summary>A backup must leave this much space free on the data disk, plus twice the store's size for the node's snapshots.</summary>
     private const long ReservedBytes = 256 << 20;
 
-    private readonly RevisionClock _clock = new();
+    private readonly ChangeTimeEstimator _clock = new();
     private volatile IReadOnlyList<ArchiveFile> _backups = [];
     private long _archived;
 
@@ -49,7 +49,7 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
     /// and the changes after it.</summary>
     public bool CanArchive => !NeedsBackup && _backups is [.., var newest] && archive.CanRead(newest);
 
-    /// <summary>The hash of the users and settings in the last file that this node wrote; see <see cref="ChangeWriter.HashOfTables"/>.</summary>
+    /// <summary>The hash of the users and settings in the last file that this node wrote; see <see cref="ChangeArchiveWriter.HashOfTables"/>.</summary>
     public UInt128 ArchivedTables { get; private set; }
 
     /// <summary>Milliseconds since the target last responded.</summary>
@@ -123,7 +123,7 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
             SnapshotMetadata metadata = new(new EntryId(view.AppliedIndex, status.Term), view.ClusterTimeMs, status.AppliedConfiguration, LengthBytes: 0);
             archive.Write(file, metadata, content =>
             {
-                foreach (int bytes in ChangeWriter.Write(reader, after, nowMs, _clock.TimeOf, content))
+                foreach (int bytes in ChangeArchiveWriter.Write(reader, after, nowMs, _clock.TimeOf, content))
                 {
                     Pause(bytes / ChangesSpeedup, reader);
                 }
@@ -131,7 +131,7 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
                 Keep(reader.KeepChangesAfter(view.Revision));
             }, bytes => Pause(bytes / ChangesSpeedup, _unarchived));
             Volatile.Write(ref _archived, view.Revision);
-            ArchivedTables = ChangeWriter.HashOfTables(view);
+            ArchivedTables = ChangeArchiveWriter.HashOfTables(view);
         }
         catch (RevisionCompactedException)
         {

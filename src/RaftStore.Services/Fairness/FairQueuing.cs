@@ -55,7 +55,7 @@ internal sealed partial class FairQueuing : IDisposable
     /// <summary>Admits a write, or the ReadIndex of a linearizable read. The request either takes its seats now or is queued.</summary>
     /// <param name="cost">See <see cref="RequestCost"/>.</param>
     /// <param name="bytes">The length of the command; 0 for a read.</param>
-    public Admission Admit(in ServiceCall call, long cost, int bytes)
+    public AdmissionTicket Admit(in ServiceCallContext call, long cost, int bytes)
     {
         // The node's own writes are exempt. They either renew a batch of leases, or clean up after an already admitted request.
         if (!_isEnabled || call.Caller.Account == AuthAccount.ClusterNumber)
@@ -65,18 +65,18 @@ internal sealed partial class FairQueuing : IDisposable
 
         bool isUrgent = call.IsRenewal || (call.Permission & (RequiredPermission)AdminPermissions.All) != RequiredPermission.None;
         PriorityLevel level = isUrgent ? _operators : bytes > 0 ? _writes : _reads;
-        return new Admission(this, level.TryTake(cost, out Seats seats)
+        return new AdmissionTicket(this, level.TryTake(cost, out ConcurrencyPermit seats)
             ? null : new QueuedRequest(level, FlowOf(call.Caller), cost) { Bytes = bytes, MaxWaitMs = MaxWaitMs(call) }, seats);
     }
 
-    /// <summary>Waits until a long read may run its next slice on the thread pool (a turn). The turn ends at the caller's next wait, so a request holds no seat
+    /// <summary>Waits until a long read may run its next time slice on the thread pool. The slice ends at the caller's next wait, so a request holds no seat
     /// while it waits for a slow client.</summary>
-    public ScanTurn NextTurn(in Caller caller) => new(IsPoolIdle() ? null : Scan(caller, maxWaitMs: null));
+    public ScanTimeSlice NextTimeSlice(in Caller caller) => new(IsPoolIdle() ? null : Scan(caller, maxWaitMs: null));
 
-    /// <summary>Like <see cref="NextTurn"/>, but may reject the request. Use it only before the response has begun.</summary>
+    /// <summary>Like <see cref="NextTimeSlice"/>, but may reject the request. Use it only before the response has begun.</summary>
     /// <param name="bytes">The memory that the request holds while it waits.</param>
     /// <returns>Null, or the error to respond with.</returns>
-    public async ValueTask<Problem?> FirstTurnAsync(ServiceCall call, int bytes = 0)
+    public async ValueTask<Problem?> FirstTimeSliceAsync(ServiceCallContext call, int bytes = 0)
     {
         QueuedRequest? queued = IsPoolIdle() ? null : Scan(call.Caller, _isEnabled ? MaxWaitMs(call) : null, bytes);
         return queued is null || await queued ? null : Explain(queued);
@@ -110,14 +110,15 @@ internal sealed partial class FairQueuing : IDisposable
         }
     }
 
-    private static Flow FlowOf(in Caller caller) => new(caller.IsAuthenticated ? $"account {caller.Name}" : $"address {caller.From}", caller.Connection);
+    private static RequestFlowId FlowOf(in Caller caller) =>
+        new(caller.IsAuthenticated ? $"account {caller.Name}" : $"address {caller.From}", caller.Connection);
 
     [LoggerMessage(1110, LogLevel.Warning,
         "This node is overloaded, and rejects requests of {Client} in the queue for {Level}, {Rejected} so far. kvctl top shows who is waiting")]
     private static partial void LogRejected(ILogger logger, string client, string level, long rejected);
 
     /// <summary>Limits queuing to 3/4 of the remaining time. A write proposed just before its deadline would time out with an unknown outcome.</summary>
-    private long MaxWaitMs(in ServiceCall call) => (call.DeadlineFrom(_host.Clock.NowMs, _settings) - _host.Clock.NowMs) * 3 / 4;
+    private long MaxWaitMs(in ServiceCallContext call) => (call.DeadlineFrom(_host.Clock.NowMs, _settings) - _host.Clock.NowMs) * 3 / 4;
 
     /// <summary>True if the caller may continue on its pool thread without queuing, because no other work is waiting for a thread.</summary>
     private bool IsPoolIdle() => Thread.CurrentThread.IsThreadPoolThread && (!_isEnabled || (_scans.HasFreeSeat && ThreadPool.PendingWorkItemCount == 0));
@@ -127,7 +128,7 @@ internal sealed partial class FairQueuing : IDisposable
 }
 
 /// <summary>The result of <see cref="FairQueuing.Admit"/>. The default value represents a call that is exempt from queuing.</summary>
-internal readonly struct Admission(FairQueuing fairness, QueuedRequest? queued, Seats seats)
+internal readonly struct AdmissionTicket(FairQueuing fairness, QueuedRequest? queued, ConcurrencyPermit seats)
 {
     /// <summary>The queued request, which the caller must await; null if the call was admitted at once.</summary>
     public QueuedRequest? Queued => queued;
@@ -143,14 +144,14 @@ internal readonly struct Admission(FairQueuing fairness, QueuedRequest? queued, 
     }
 }
 
-/// <summary>The result of <see cref="FairQueuing.NextTurn"/>. Await it once. Awaiting the default value completes at once.</summary>
-internal readonly struct ScanTurn(QueuedRequest? queued) : ICriticalNotifyCompletion
+/// <summary>The result of <see cref="FairQueuing.NextTimeSlice"/>. Await it once. Awaiting the default value completes at once.</summary>
+internal readonly struct ScanTimeSlice(QueuedRequest? queued) : ICriticalNotifyCompletion
 {
     /// <summary>Used by <c>await</c>.</summary>
     public bool IsCompleted => queued is null;
 
     /// <summary>Used by <c>await</c>.</summary>
-    public ScanTurn GetAwaiter() => this;
+    public ScanTimeSlice GetAwaiter() => this;
 
     /// <summary>Used by <c>await</c>.</summary>
     public void GetResult() => queued?.GetResult();

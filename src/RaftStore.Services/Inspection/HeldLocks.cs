@@ -60,7 +60,7 @@ internal static class HeldLocks
     /// <summary>The oldest key of the queue holds the lock.</summary>
     private static HeldLock? ReadEtcdLock(KvReader reader, byte[] queue)
     {
-        RangeCursor keys = reader.Read(new RangeQuery(KeyRange.Prefix(queue)) { Order = ItemOrder.CreateRevision, KeysOnly = true, Limit = MaxClaims });
+        RangeCursor keys = reader.Read(new RangeQuery(KeyRange.Prefix(queue)) { Order = RangeSortOrder.CreateRevision, KeysOnly = true, Limit = MaxClaims });
         string name = Encoding.UTF8.GetString(queue.AsSpan(..^1));
         return keys.Count() is <= MaxEtcdQueue and long count ? new HeldLock(name, IsEtcd: true, [.. keys.Items().Select(ClaimOf)], count - 1) : null;
 

@@ -44,23 +44,23 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
 
     /// <summary>Waits until this node has caught up as far as the read requires, and returns the state to read from.</summary>
     /// <param name="resumeOn">The thread on which the caller continues.</param>
-    public PendingRead ReadAsync(ServiceCall call, ReadConstraints constraints, ContinuationThread resumeOn = ContinuationThread.ThreadPool)
+    public PendingRead ReadAsync(ServiceCallContext call, ReadConstraints constraints, ContinuationThread resumeOn = ContinuationThread.ThreadPool)
     {
         // A read that waits for a future revision bypasses fair queuing, because it could occupy a seat for a long time.
         bool needsSeat = !constraints.IsStale && constraints.MinRevision <= (View?.Revision ?? 0);
-        Admission admission = needsSeat ? fairness.Admit(call, cost: 1, bytes: 0) : default;
+        AdmissionTicket admission = needsSeat ? fairness.Admit(call, cost: 1, bytes: 0) : default;
         return admission.Queued is { } queued
             ? new PendingRead(this, call, constraints, ConfirmInTurnAsync(queued, call, resumeOn), admission)
             : new PendingRead(this, call, constraints, WaitForConsistencyAsync(call, constraints, resumeOn), admission);
     }
 
     /// <summary>Like <see cref="ReadAsync"/>, for a read that may visit many keys. The caller resumes on the thread pool once fair queuing lets the scan run
-    /// (see <see cref="FairQueuing.NextTurn"/>).</summary>
-    public async ValueTask<ReadOutcome> ScanAsync(ServiceCall call, ReadConstraints constraints)
+    /// (see <see cref="FairQueuing.NextTimeSlice"/>).</summary>
+    public async ValueTask<ReadOutcome> ScanAsync(ServiceCallContext call, ReadConstraints constraints)
     {
         call = call with { DeadlineMs = DeadlineOf(call) };
         ReadOutcome read = await ReadAsync(call, constraints with { ReadsKeys = true });
-        if (read.Problem is null && await fairness.FirstTurnAsync(call) is { } rejected)
+        if (read.Problem is null && await fairness.FirstTimeSliceAsync(call) is { } rejected)
         {
             read.Dispose();
             return ReadOutcome.Refused(rejected);
@@ -71,7 +71,7 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
 
     /// <summary>Completes a read once the catch-up wait is over, and returns the state to read from.</summary>
     /// <param name="refusal">The reason, if this node failed to catch up.</param>
-    public ReadOutcome EndRead(in ServiceCall call, in ReadConstraints constraints, RefusalReason refusal)
+    public ReadOutcome EndRead(in ServiceCallContext call, in ReadConstraints constraints, RefusalReason refusal)
     {
         if (!constraints.IsStale && refusal == RefusalReason.None)
         {
@@ -86,11 +86,11 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
     }
 
     /// <summary>Rechecks that the caller may read a range. The permission may be revoked during a long response.</summary>
-    public bool MayStillRead(in ServiceCall call, KeyRange range) => permissions.Rules is not { IsEnabled: true } rules
+    public bool MayStillRead(in ServiceCallContext call, KeyRange range) => permissions.Rules is not { IsEnabled: true } rules
         || (Authorizer.Check(call, rules) is null && rules.PermissionsOf(call.Caller.Account).MayRead(range));
 
     /// <summary>Deletes a range, and returns the deleted items. The caller must dispose of the outcome.</summary>
-    public async ValueTask<ChangeOutcome> DeleteWithPreviousAsync(ServiceCall call, KeyRange range)
+    public async ValueTask<ChangeOutcome> DeleteWithPreviousAsync(ServiceCallContext call, KeyRange range)
     {
         using KvReader? before = Replica.OpenReader();
         return WithReader(await WriteAsync(call, new DeleteRangeCommand(range, wantsPrevious: true)), before);
@@ -99,7 +99,7 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
     /// <summary>Validates and proposes a command, and waits for its outcome.</summary>
     /// <param name="command">The command, including its conditions.</param>
     /// <param name="resumeOn">The thread on which the caller continues.</param>
-    public PendingChange WriteAsync<TCommand>(ServiceCall call, TCommand command, ContinuationThread resumeOn = ContinuationThread.ThreadPool)
+    public PendingChange WriteAsync<TCommand>(ServiceCallContext call, TCommand command, ContinuationThread resumeOn = ContinuationThread.ThreadPool)
         where TCommand : IKvCommand, allows ref struct
     {
         if (Check(command) is { } refused)
@@ -115,7 +115,7 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
     /// outcome.</summary>
     /// <param name="isStale">True if a read-only transaction need not be linearizable.</param>
     /// <param name="uncountedBytes">How many bytes of the encoded transaction are exempt from the size limit of <see cref="CheckTransactionAsync"/>.</param>
-    public async ValueTask<ChangeOutcome> TransactAsync(ServiceCall call, KvTransaction transaction, bool isStale = false, int uncountedBytes = 0)
+    public async ValueTask<ChangeOutcome> TransactAsync(ServiceCallContext call, KvTransaction transaction, bool isStale = false, int uncountedBytes = 0)
     {
         if (Check(transaction) is { } refused)
         {
@@ -166,7 +166,7 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
     }
 
     /// <summary>Changes the cluster's settings and reads them back.</summary>
-    public async ValueTask<ReadOutcome> ChangeSettingsAsync(ServiceCall call, IReadOnlyList<KvSettingChange> changes)
+    public async ValueTask<ReadOutcome> ChangeSettingsAsync(ServiceCallContext call, IReadOnlyList<KvSettingChange> changes)
     {
         if (!await WaitForRulesAsync(changes.Select(change => change.Setting.RulesFor(change.Value)).Append(RulesVersion.V1).Max()))
         {
@@ -187,7 +187,7 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
 
     /// <summary>Raises the revision above any revision that another store could have issued, and compacts all history.</summary>
     /// <param name="aboveRevision">The last known revision of the other store.</param>
-    public async ValueTask<ChangeOutcome> BumpRevisionAsync(ServiceCall call, long aboveRevision)
+    public async ValueTask<ChangeOutcome> BumpRevisionAsync(ServiceCallContext call, long aboveRevision)
     {
         ReadOutcome read = await ReadAsync(call, default);
         if (read.Problem is not null)
@@ -250,9 +250,9 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
     }
 
     /// <summary>Proposes a command once fair queuing has admitted it.</summary>
-    private PendingChange Submit(in ServiceCall call, ReadOnlyMemory<byte> command, long cost, bool hasValues, ContinuationThread resumeOn)
+    private PendingChange Submit(in ServiceCallContext call, ReadOnlyMemory<byte> command, long cost, bool hasValues, ContinuationThread resumeOn)
     {
-        Admission admission = fairness.Admit(call, cost, command.Length);
+        AdmissionTicket admission = fairness.Admit(call, cost, command.Length);
         try
         {
             ValueTask<WriteOutcome> written = admission.Queued is { } queued
@@ -267,24 +267,24 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
     }
 
     private async ValueTask<WriteOutcome> ProposeInTurnAsync(
-        QueuedRequest queued, ServiceCall call, ReadOnlyMemory<byte> command, bool hasValues, ContinuationThread resumeOn)
+        QueuedRequest queued, ServiceCallContext call, ReadOnlyMemory<byte> command, bool hasValues, ContinuationThread resumeOn)
     {
         // The wait in the queue counts towards the request's timeout.
         call = call with { DeadlineMs = DeadlineOf(call) };
         return await queued ? await ProposeAsync(call, command, hasValues, resumeOn) : new(WriteCertainty.NotApplied, RefusalReason.Overloaded, default);
     }
 
-    private async ValueTask<RefusalReason> ConfirmInTurnAsync(QueuedRequest queued, ServiceCall call, ContinuationThread resumeOn)
+    private async ValueTask<RefusalReason> ConfirmInTurnAsync(QueuedRequest queued, ServiceCallContext call, ContinuationThread resumeOn)
     {
         long deadlineMs = DeadlineOf(call);
         return await queued ? await Replica.ConfirmReadAsync(deadlineMs, resumeOn, call.WaitsForLeader) : RefusalReason.Overloaded;
     }
 
     /// <summary>Proposes a command, unless a member is too old to decode it or this node's quota would be exceeded.</summary>
-    private ValueTask<WriteOutcome> ProposeAsync(in ServiceCall call, ReadOnlyMemory<byte> command, bool hasValues, ContinuationThread resumeOn) =>
+    private ValueTask<WriteOutcome> ProposeAsync(in ServiceCallContext call, ReadOnlyMemory<byte> command, bool hasValues, ContinuationThread resumeOn) =>
         View?.Rules < RulesVersion.Latest ? ProposeIfSupportedAsync(call, command, hasValues) : ProposeWithinQuotaAsync(call, command, hasValues, resumeOn);
 
-    private async ValueTask<WriteOutcome> ProposeIfSupportedAsync(ServiceCall call, ReadOnlyMemory<byte> command, bool hasValues) =>
+    private async ValueTask<WriteOutcome> ProposeIfSupportedAsync(ServiceCallContext call, ReadOnlyMemory<byte> command, bool hasValues) =>
         await WaitForRulesAsync(KvCommand.RulesFor(command.Span)) ? await ProposeWithinQuotaAsync(call, command, hasValues, ContinuationThread.ThreadPool)
             : new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.OldRules, default);
 
@@ -303,15 +303,18 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
     }
 
     /// <summary>Proposes a command, unless the command writes values and would exceed this node's quota.</summary>
-    private ValueTask<WriteOutcome> ProposeWithinQuotaAsync(in ServiceCall call, ReadOnlyMemory<byte> command, bool hasValues, ContinuationThread resumeOn) =>
+    private ValueTask<WriteOutcome> ProposeWithinQuotaAsync(
+        in ServiceCallContext call, ReadOnlyMemory<byte> command, bool hasValues, ContinuationThread resumeOn) =>
         hasValues && quota.IsExceeded(command.Length) && MayPropose(call.Caller, command)
             ? ProposeIfItFitsAsync(call, command) : ProposeAsync(call, command, resumeOn);
 
-    private async ValueTask<WriteOutcome> ProposeIfItFitsAsync(ServiceCall call, ReadOnlyMemory<byte> command) => await quota.EnforceAsync(command.Length)
-        ? new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.NodeQuota, default) : await ProposeAsync(call, command, ContinuationThread.ThreadPool);
+    private async ValueTask<WriteOutcome> ProposeIfItFitsAsync(ServiceCallContext call, ReadOnlyMemory<byte> command) =>
+        await quota.EnforceAsync(command.Length)
+            ? new WriteOutcome(WriteCertainty.NotApplied, RefusalReason.NodeQuota, default)
+            : await ProposeAsync(call, command, ContinuationThread.ThreadPool);
 
     /// <summary>Proposes a command for a caller. The state machine checks the caller's permissions when it applies the command.</summary>
-    private ValueTask<WriteOutcome> ProposeAsync(in ServiceCall call, ReadOnlyMemory<byte> command, ContinuationThread resumeOn)
+    private ValueTask<WriteOutcome> ProposeAsync(in ServiceCallContext call, ReadOnlyMemory<byte> command, ContinuationThread resumeOn)
     {
         ReadOnlyMemory<byte> guarded = call.Guard?.Around(command) ?? command;
         if (call.Audit is { } audit)
@@ -336,7 +339,7 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
     }
 
     /// <summary>Catches up with the leader, and proposes the command only if it is permitted. The permission may have just been granted.</summary>
-    private async ValueTask<WriteOutcome> ProposeByNewestRulesAsync(ServiceCall call, ReadOnlyMemory<byte> command, ReadOnlyMemory<byte> acting)
+    private async ValueTask<WriteOutcome> ProposeByNewestRulesAsync(ServiceCallContext call, ReadOnlyMemory<byte> command, ReadOnlyMemory<byte> acting)
     {
         RefusalReason unsure = await Replica.ConfirmReadAsync(DeadlineOf(call));
         return unsure != RefusalReason.None ? new WriteOutcome(WriteCertainty.NotApplied, unsure, default)
@@ -348,9 +351,9 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
         permissions.Rules is not { IsEnabled: true } rules || KvCommand.IsAllowed(command.Span, rules.PermissionsOf(caller.Account));
 
     /// <summary>A call's deadline, in milliseconds on the node's clock.</summary>
-    public long DeadlineOf(in ServiceCall call) => call.DeadlineFrom(host.Clock.NowMs, settings);
+    public long DeadlineOf(in ServiceCallContext call) => call.DeadlineFrom(host.Clock.NowMs, settings);
 
-    private ValueTask<RefusalReason> WaitForConsistencyAsync(in ServiceCall call, in ReadConstraints constraints, ContinuationThread resumeOn)
+    private ValueTask<RefusalReason> WaitForConsistencyAsync(in ServiceCallContext call, in ReadConstraints constraints, ContinuationThread resumeOn)
     {
         return constraints.MinRevision > (View?.Revision ?? 0)
             ? WaitForRevisionAsync(constraints.MinRevision, constraints.IsStale, DeadlineOf(call))
@@ -370,7 +373,7 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
         return new Problem(ProblemType.ValueTooLarge, $"The value is longer than {max} bytes ({limit}).");
     }
 
-    private ReadOutcome TakeView(in ServiceCall call, in ReadConstraints constraints)
+    private ReadOutcome TakeView(in ServiceCallContext call, in ReadConstraints constraints)
     {
         long stalenessMs = -1;
         if (constraints.IsStale)

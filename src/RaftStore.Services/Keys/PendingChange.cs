@@ -13,13 +13,13 @@ namespace RaftStore.Services.Keys;
 /// <param name="audit">The audit entry that records the revision, or null.</param>
 /// <param name="admission">The seats that the write holds until it ends.</param>
 /// <remarks>An async method could do the same, but would allocate memory for each write.</remarks>
-internal readonly struct PendingChange(ValueTask<WriteOutcome> written, Problem? refused = null, AuditEntry? audit = null, Admission admission = default)
+internal readonly struct PendingChange(ValueTask<WriteOutcome> written, Problem? refused = null, AuditEntry? audit = null, AdmissionTicket admission = default)
 {
     /// <summary>Called by <c>await</c>.</summary>
     public Awaiter GetAwaiter() => new(written.GetAwaiter(), refused, audit, admission);
 
     /// <summary>Used by <c>await</c>.</summary>
-    internal readonly struct Awaiter(ValueTaskAwaiter<WriteOutcome> written, Problem? refused, AuditEntry? audit, Admission admission)
+    internal readonly struct Awaiter(ValueTaskAwaiter<WriteOutcome> written, Problem? refused, AuditEntry? audit, AdmissionTicket admission)
         : ICriticalNotifyCompletion
     {
         /// <summary>True if there is an outcome.</summary>

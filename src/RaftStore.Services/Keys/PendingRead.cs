@@ -12,10 +12,10 @@ internal readonly struct PendingRead
 {
     private readonly KvService? _store;
     private readonly Problem? _refused;
-    private readonly ServiceCall _call;
+    private readonly ServiceCallContext _call;
     private readonly ReadConstraints _constraints;
     private readonly ValueTask<RefusalReason> _recent;
-    private readonly Admission _admission;
+    private readonly AdmissionTicket _admission;
 
     /// <summary>A read that waits for this node to catch up.</summary>
     /// <param name="store">Provides the state to read from.</param>
@@ -23,7 +23,8 @@ internal readonly struct PendingRead
     /// <param name="constraints">How recent the state must be.</param>
     /// <param name="recent">Completes when this node has caught up far enough, or has failed to catch up.</param>
     /// <param name="admission">The read's seat in fair queuing, held until the catch-up ends.</param>
-    public PendingRead(KvService store, in ServiceCall call, in ReadConstraints constraints, ValueTask<RefusalReason> recent, in Admission admission)
+    public PendingRead(
+        KvService store, in ServiceCallContext call, in ReadConstraints constraints, ValueTask<RefusalReason> recent, in AdmissionTicket admission)
     {
         _store = store;
         _call = call;

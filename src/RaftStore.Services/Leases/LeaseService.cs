@@ -9,12 +9,12 @@ namespace RaftStore.Services.Leases;
 internal sealed class LeaseService(NodeHost host, KvService store, Authorizer permissions)
 {
     private readonly LeaseRenewalBatcher _renewals =
-        new(async ids => await store.WriteAsync(new ServiceCall(Caller.Cluster, RequiredPermission.Authenticated), new RenewLeasesCommand(ids)));
+        new(async ids => await store.WriteAsync(new ServiceCallContext(Caller.Cluster, RequiredPermission.Authenticated), new RenewLeasesCommand(ids)));
 
     private KvView? View => host.StartedReplica.View;
 
     /// <summary>Restarts a lease's time to live.</summary>
-    public async ValueTask<ChangeOutcome> RenewAsync(ServiceCall call, long id)
+    public async ValueTask<ChangeOutcome> RenewAsync(ServiceCallContext call, long id)
     {
         if (permissions.Rules is { IsEnabled: true } && (View is not { } view || CheckRenewal(call.Caller, view, id) is not null))
         {

@@ -20,7 +20,7 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
     /// <summary>Creates a claim that only its lease can end. The claim's ticket is 0, which no <see cref="LeaveLockCommand"/> matches. So a broken connection
     /// or a delayed duplicate of the request cannot release the lock.</summary>
     /// <returns>The claim or an error. The claim's fencing token is 0 if it does not hold the lock yet.</returns>
-    public async ValueTask<(LockClaim? Claim, Problem? Problem)> ClaimDetachedAsync(ServiceCall call, AcquireLockCommand request, bool waits)
+    public async ValueTask<(LockClaim? Claim, Problem? Problem)> ClaimDetachedAsync(ServiceCallContext call, AcquireLockCommand request, bool waits)
     {
         ChangeOutcome asked = await store.WriteAsync(call, request with { Ticket = 0, Waits = waits });
         return asked.Problem is { } refused
@@ -29,7 +29,8 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
 
     /// <summary>Waits until a detached claim holds its lock. This changes nothing, and does not renew the claim.</summary>
     /// <returns>The fencing token or an error. The token is 0 if the wait ended without the lock.</returns>
-    public async ValueTask<(long Token, Problem? Problem)> WaitForTurnAsync(ServiceCall call, string name, long lease, TimeSpan wait, CancellationToken caller)
+    public async ValueTask<(long Token, Problem? Problem)> WaitForTurnAsync(
+        ServiceCallContext call, string name, long lease, TimeSpan wait, CancellationToken caller)
     {
         using CancellationTokenSource end = CancellationTokenSource.CreateLinkedTokenSource(caller, host.Stopping);
         long token = await _waiters.WaitAsync(name, lease, wait, end.Token);
@@ -47,7 +48,7 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
     /// <param name="caller">Cancelled when the caller disconnects. The claim then leaves the queue.</param>
     /// <returns>The claim that holds the lock, or the error.</returns>
     public async ValueTask<(LockClaim? Claim, Problem? Problem)> AcquireAsync(
-        ServiceCall call, AcquireLockCommand request, long waitMs, CancellationToken caller)
+        ServiceCallContext call, AcquireLockCommand request, long waitMs, CancellationToken caller)
     {
         long endMs = host.Clock.NowMs + waitMs;
 
@@ -108,7 +109,7 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
 
     /// <summary>Releases a lock.</summary>
     /// <returns>Null on success; otherwise the error.</returns>
-    public async ValueTask<Problem?> ReleaseAsync(ServiceCall call, string name, long token)
+    public async ValueTask<Problem?> ReleaseAsync(ServiceCallContext call, string name, long token)
     {
         ChangeOutcome released = await store.WriteAsync(call, new ReleaseLockCommand(name, token));
         return released.Problem?.Type != ProblemType.FenceFailed ? released.Problem
@@ -120,9 +121,9 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
     }
 
     /// <summary>Reads the state that shows who holds a lock, and who waits for it.</summary>
-    public PendingRead ReadAsync(ServiceCall call, bool isStale) => store.ReadAsync(call, new ReadConstraints(isStale));
+    public PendingRead ReadAsync(ServiceCallContext call, bool isStale) => store.ReadAsync(call, new ReadConstraints(isStale));
 
-    private async ValueTask<bool> IsOverAsync(ServiceCall call, string name, long lease) =>
+    private async ValueTask<bool> IsOverAsync(ServiceCallContext call, string name, long lease) =>
         await store.ReadAsync(call, default) is { View: { } view, Problem: null } && view.Table<LocksView>().Find(name, lease) is null;
 
     private Problem Held(string name) => new(ProblemType.LockHeld, "Somebody else holds the lock. Wait for it, or try again later.")
@@ -132,7 +133,7 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
 
     /// <summary>Leaves the queue after a wait has ended.</summary>
     /// <returns>The claim, if it acquired the lock at the last moment; otherwise the error to return.</returns>
-    private async ValueTask<(LockClaim? Claim, Problem? Problem)> LeaveAsync(ServiceCall call, LockClaim claim, CancellationToken end)
+    private async ValueTask<(LockClaim? Claim, Problem? Problem)> LeaveAsync(ServiceCallContext call, LockClaim claim, CancellationToken end)
     {
         // Leave the queue even if the caller no longer has permission for the lock.
         ChangeOutcome left = await store.WriteAsync(
@@ -149,7 +150,7 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
 
     /// <summary>Waits until a claim holds its lock, and renews the claim's lease meanwhile.</summary>
     /// <returns>The token, or 0 on timeout or cancellation. Null if the request must be repeated, because the claim is lost or unconfirmed.</returns>
-    private async Task<long?> WaitAsync(ServiceCall call, LockClaim claim, long ttlMs, long endMs, CancellationToken end)
+    private async Task<long?> WaitAsync(ServiceCallContext call, LockClaim claim, long ttlMs, long endMs, CancellationToken end)
     {
         for (long renewMs = host.Clock.NowMs + (ttlMs / 3); !end.IsCancellationRequested && host.Clock.NowMs < endMs;)
         {

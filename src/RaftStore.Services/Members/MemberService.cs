@@ -41,7 +41,7 @@ internal sealed record NewMember(string Name, string Peer, string? Client, bool 
 /// <param name="Members">The members after the change.</param>
 /// <param name="Problem">Why the change failed or has an unknown outcome; null on success.</param>
 /// <param name="Warning">A message if the cluster can no longer survive the loss of some zone; otherwise null.</param>
-internal readonly record struct MemberOutcome(AdminOutcome Outcome, Configuration Members, Problem? Problem, string? Warning = null);
+internal readonly record struct MemberChangeOutcome(AdminOutcome Outcome, Configuration Members, Problem? Problem, string? Warning = null);
 
 /// <summary>Adds, moves, removes, promotes and repairs members, and transfers leadership, for every API. The node must be bootstrapped.</summary>
 internal sealed class MemberService(NodeHost host, Authorizer permissions, ServerSettings settings)
@@ -75,7 +75,7 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
     /// <summary>Adds a member as a learner.</summary>
     /// <param name="replaces">The voter to replace, or none.</param>
     /// <param name="force">True to add the member even if it does not respond, or a different node responds at its address.</param>
-    public ValueTask<MemberOutcome> AddAsync(ServiceCall call, NewMember added, NodeId replaces, bool force)
+    public ValueTask<MemberChangeOutcome> AddAsync(ServiceCallContext call, NewMember added, NodeId replaces, bool force)
     {
         Configuration members = Members;
         if (added.Instance != 0 && members.Members.FirstOrDefault(member => IsNameless(member) && member.PeerAddress == added.Peer) is { } nameless)
@@ -98,13 +98,14 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
     /// <summary>Handles a node's own request to join. First removes any dead read replica with the same name or address. This is safe without an operator,
     /// because read replicas take no part in elections or commits.</summary>
     /// <param name="rejoins">True if the node may also replace a voter or a learner; see <see cref="RejoinAsync"/>.</param>
-    public async ValueTask<MemberOutcome> JoinAsync(ServiceCall call, NewMember added, bool rejoins, bool force)
+    public async ValueTask<MemberChangeOutcome> JoinAsync(ServiceCallContext call, NewMember added, bool rejoins, bool force)
     {
         // Only a read replica may take over a read replica's name. Otherwise a replica that rejoined without --read-replica would become a voter.
         foreach (Member lost in Members.Learners.Where(learner => learner is { IsReadReplica: true, Instance: not 0 } && learner.Instance != added.Instance
             && (learner.Name == added.Name ? added.IsReadReplica : learner.PeerAddress == added.Peer)))
         {
-            MemberOutcome removed = await ChangeAsync(call, new MemberRemoval(lost.Id, Force: false), () => _reachability.CheckEvictionAsync(added, lost));
+            MemberChangeOutcome removed = await ChangeAsync(
+                call, new MemberRemoval(lost.Id, Force: false), () => _reachability.CheckEvictionAsync(added, lost));
             if (removed.Problem is not null && removed.Outcome.Result != AdminResult.NoSuchMember)
             {
                 return removed;
@@ -116,7 +117,7 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
 
     /// <summary>Adds a node that may have lost its data directory. The node replaces any member with the same name and peer address. The node gets a new id,
     /// because it has lost the old member's votes and log.</summary>
-    private async ValueTask<MemberOutcome> RejoinAsync(ServiceCall call, NewMember added)
+    private async ValueTask<MemberChangeOutcome> RejoinAsync(ServiceCallContext call, NewMember added)
     {
         // The check proves that the node at the member's address uses the new data directory, not the old one.
         Func<ValueTask<Problem?>> check = () => _reachability.CheckNewAsync(added);
@@ -124,7 +125,8 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
         {
             // Copy the lost learner's role, so that a permanent learner or a read replica stays one, and a pending replacement continues.
             NewMember successor = added with { AutoPromote = lost.AutoPromote, IsReadReplica = added.IsReadReplica || lost.IsReadReplica };
-            MemberOutcome removed = await ChangeAsync(call, new MemberRemoval(lost.Id, Force: false), check);
+            MemberChangeOutcome removed = await ChangeAsync(
+                call, new MemberRemoval(lost.Id, Force: false), check);
             return removed.Problem is not null ? removed : await ChangeAsync(call, successor.ToAddition(lost.Replaces), check);
         }
 
@@ -138,49 +140,49 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
 
     /// <summary>Changes a member's addresses. A null address stays unchanged.</summary>
     /// <param name="force">True to change the address even if a different node responds there.</param>
-    public ValueTask<MemberOutcome> MoveAsync(ServiceCall call, NodeId id, string? peer, string? client, bool force)
+    public ValueTask<MemberChangeOutcome> MoveAsync(ServiceCallContext call, NodeId id, string? peer, string? client, bool force)
         => ChangeAsync(call, new MemberUpdate(id, peer, client, Instance: null), force || peer is null ? null : () => _reachability.CheckMovedAsync(id, peer));
 
     /// <summary>Removes a member.</summary>
     /// <param name="force">True to remove the member even if too few of the remaining voters respond.</param>
-    public ValueTask<MemberOutcome> RemoveAsync(ServiceCall call, NodeId id, bool force) => ChangeAsync(call, new MemberRemoval(id, force));
+    public ValueTask<MemberChangeOutcome> RemoveAsync(ServiceCallContext call, NodeId id, bool force) => ChangeAsync(call, new MemberRemoval(id, force));
 
     /// <summary>Promotes a learner to a voter.</summary>
-    public ValueTask<MemberOutcome> PromoteAsync(ServiceCall call, NodeId id) => ChangeAsync(call, new LearnerPromotion(id));
+    public ValueTask<MemberChangeOutcome> PromoteAsync(ServiceCallContext call, NodeId id) => ChangeAsync(call, new LearnerPromotion(id));
 
     /// <summary>Repairs a quarantined member's state. A long repair continues in the background after this method returns.</summary>
     /// <param name="trusts">True to accept the member's current state as correct. This is not allowed if a majority disagrees.</param>
-    public async ValueTask<MemberOutcome> RepairAsync(ServiceCall call, NodeId id, bool trusts)
+    public async ValueTask<MemberChangeOutcome> RepairAsync(ServiceCallContext call, NodeId id, bool trusts)
     {
         // Use the local auth rules, because this node may be quarantined and unable to catch up with the leader.
         if (permissions.Check(call) is { } forbidden)
         {
-            return new MemberOutcome(default, Members, forbidden);
+            return new MemberChangeOutcome(default, Members, forbidden);
         }
 
         if (host.IsReadReplica && id != host.Id && Members.IsReadReplica(id))
         {
-            return new MemberOutcome(default, Members, new Problem(ProblemType.MemberConflict,
+            return new MemberChangeOutcome(default, Members, new Problem(ProblemType.MemberConflict,
                 "Read replicas have no connections to each other. Send this request to a voter, or to that replica."));
         }
 
         AdminOutcome outcome = await Replica.RepairAsync(id, trusts, Math.Min(DeadlineOf(call), host.Clock.NowMs + RepairWaitMs));
         Configuration members = Members;
-        return new MemberOutcome(outcome, members, MemberProblems.OfRepair(outcome, members));
+        return new MemberChangeOutcome(outcome, members, MemberProblems.OfRepair(outcome, members));
     }
 
     /// <summary>Transfers leadership.</summary>
     /// <param name="to">The new leader; none to pick the best candidate.</param>
-    public async ValueTask<MemberOutcome> TransferAsync(ServiceCall call, NodeId to)
+    public async ValueTask<MemberChangeOutcome> TransferAsync(ServiceCallContext call, NodeId to)
     {
         if (await permissions.CheckNewestAsync(call, DeadlineOf(call)) is { } forbidden)
         {
-            return new MemberOutcome(default, Members, forbidden);
+            return new MemberChangeOutcome(default, Members, forbidden);
         }
 
         AdminOutcome outcome = await Replica.TransferLeadershipAsync(to, DeadlineOf(call));
         Configuration members = Members;
-        return new MemberOutcome(outcome, members, MemberProblems.Of(outcome, members));
+        return new MemberChangeOutcome(outcome, members, MemberProblems.Of(outcome, members));
     }
 
     /// <summary>True if the request repeats an earlier successful request. The caller then gets the existing member. A node may send such a request after a
@@ -207,20 +209,20 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
         _ => null,
     };
 
-    private long DeadlineOf(in ServiceCall call) => Math.Min(call.DeadlineMs, host.Clock.NowMs + settings.RequestTimeoutMs);
+    private long DeadlineOf(in ServiceCallContext call) => Math.Min(call.DeadlineMs, host.Clock.NowMs + settings.RequestTimeoutMs);
 
     /// <summary>Changes the members.</summary>
     /// <param name="check">Validates the change first; null to skip validation.</param>
-    private async ValueTask<MemberOutcome> ChangeAsync(ServiceCall call, MembershipChange change, Func<ValueTask<Problem?>>? check = null)
+    private async ValueTask<MemberChangeOutcome> ChangeAsync(ServiceCallContext call, MembershipChange change, Func<ValueTask<Problem?>>? check = null)
     {
         if ((await permissions.CheckNewestAsync(call, DeadlineOf(call)) ?? (check is null ? null : await check())) is { } refused)
         {
-            return new MemberOutcome(default, Members, refused);
+            return new MemberChangeOutcome(default, Members, refused);
         }
 
         if (ForActiveRules(change) is not { } supported)
         {
-            return new MemberOutcome(default, Members, new Problem(ProblemType.NotProposed,
+            return new MemberChangeOutcome(default, Members, new Problem(ProblemType.NotProposed,
                 "A read replica needs rules version 5. Upgrade and start all members, run kvctl upgrade finalize, and try again."));
         }
 
@@ -228,7 +230,7 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
         AdminOutcome outcome = await Replica.ChangeMembershipAsync(supported, DeadlineOf(call));
         if (MemberProblems.Of(outcome, Members) is { } failed)
         {
-            return new MemberOutcome(outcome, Members, failed);
+            return new MemberChangeOutcome(outcome, Members, failed);
         }
 
         // The leader has applied the change. A linearizable read ensures that this node has applied it too. Skip the read on a leader that removed itself: it
@@ -238,6 +240,6 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
             ? null
             : new Problem(ProblemType.Timeout, "The change is done, but this node could not read the members back in time. Ask for them again.");
         Configuration after = Replica.Status.AppliedConfiguration;
-        return new MemberOutcome(outcome, after, unread, ZoneTolerance.WarningFor(before, after));
+        return new MemberChangeOutcome(outcome, after, unread, ZoneFailureTolerance.WarningFor(before, after));
     }
 }

@@ -12,7 +12,7 @@ internal sealed class UpgradeService(NodeHost host, Authorizer permissions, Serv
 {
     /// <summary>Raises the rules version to the newest one that any member supports. Every member must confirm that it supports that version.</summary>
     /// <returns>The rules versions before and after, or the error. The versions are equal if there was nothing to finalize.</returns>
-    public async ValueTask<(RulesVersion Previous, RulesVersion Current, Problem? Problem)> FinalizeAsync(ServiceCall call)
+    public async ValueTask<(RulesVersion Previous, RulesVersion Current, Problem? Problem)> FinalizeAsync(ServiceCallContext call)
     {
         // The permission check catches up with the leader, so the members and the rules version below are current.
         long deadlineMs = Math.Min(call.DeadlineMs, host.Clock.NowMs + settings.RequestTimeoutMs);

@@ -17,7 +17,7 @@ internal sealed class WatchService(NodeHost host, KvService store, ClientLimits 
 
     /// <summary>Begins a watch.</summary>
     /// <param name="after">The watch reports the changes after this revision. If null, the watch starts at the cluster's current revision.</param>
-    public async ValueTask<(WatchStream? Stream, Problem? Problem)> WatchAsync(ServiceCall call, WatchQuery query, long? after)
+    public async ValueTask<(WatchStream? Stream, Problem? Problem)> WatchAsync(ServiceCallContext call, WatchQuery query, long? after)
     {
         ReadOutcome read = await store.ReadAsync(call, new ReadConstraints(IsStale: after is not null));
         if (read.View is not { } view || read.Problem is not null)

@@ -93,7 +93,7 @@ internal sealed class WatchStream : IDisposable
         long waitsUntilMs = _host.Clock.NowMs + (long)timeout.TotalMilliseconds;
         Volatile.Write(ref _handled, Revision);
         ReleasePermit();
-        await TurnIfBehind();
+        await YieldIfBehind();
         while (!TryRead(into, out int retryMs, out long neededBytes))
         {
             ReleasePermit();
@@ -123,7 +123,7 @@ internal sealed class WatchStream : IDisposable
                 Interlocked.Exchange(ref _woken, NewSignal());
             }
 
-            await TurnIfBehind();
+            await YieldIfBehind();
         }
     }
 
@@ -166,7 +166,7 @@ internal sealed class WatchStream : IDisposable
 
     private static void Signal(object? watch) => Volatile.Read(ref ((WatchStream)watch!)._woken).TrySetResult();
 
-    private ScanTurn TurnIfBehind() => _readsHistory ? Fairness.NextTurn(_caller) : default;
+    private ScanTimeSlice YieldIfBehind() => _readsHistory ? Fairness.NextTimeSlice(_caller) : default;
 
     /// <summary>Reads the available messages without waiting.</summary>
     /// <param name="retryMs">The longest wait before the next read, if there are no messages.</param>

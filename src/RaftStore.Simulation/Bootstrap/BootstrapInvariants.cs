@@ -13,11 +13,11 @@ internal sealed class BootstrapInvariants(SimulatedWorld world)
 
     private readonly SortedDictionary<string, NodeIdentity> _durable = new(StringComparer.Ordinal);
     private readonly SortedDictionary<ulong, BootstrappedCluster> _formed = [];
-    private readonly SortedDictionary<string, Timestamp> _firm = new(StringComparer.Ordinal);
+    private readonly SortedDictionary<string, IncarnationTimestamp> _firm = new(StringComparer.Ordinal);
     private readonly List<(string Caller, int CallerIncarnation, string Asked, int CalleeIncarnation, long AtUs)> _asks = [];
 
     /// <summary>Called when a machine has chosen the initial members.</summary>
-    public void OnMembersChosen(BootstrappingNode node) => _firm[node.Name] = new Timestamp(node.Incarnation, world.Events.NowUs);
+    public void OnMembersChosen(BootstrappingNode node) => _firm[node.Name] = new IncarnationTimestamp(node.Incarnation, world.Events.NowUs);
 
     /// <summary>Called when a machine receives a probe during peer discovery. The probe tells the machine that the caller exists.</summary>
     public void Asked(string caller, int callerIncarnation, BootstrappingNode asked)
@@ -110,7 +110,7 @@ internal sealed class BootstrapInvariants(SimulatedWorld world)
         foreach ((string caller, int callerIncarnation, string asked, int calleeIncarnation, long atUs) in _asks)
         {
             bool isBetween = one.List.FindByName(caller) is not null && other.List.FindByName(asked) is not null;
-            bool knew = isBetween && _firm.TryGetValue(caller, out Timestamp mine) && _firm.TryGetValue(asked, out Timestamp theirs)
+            bool knew = isBetween && _firm.TryGetValue(caller, out IncarnationTimestamp mine) && _firm.TryGetValue(asked, out IncarnationTimestamp theirs)
                 && mine.Incarnation == callerIncarnation && theirs.Incarnation == calleeIncarnation && atUs < mine.AtUs && mine.AtUs - atUs < RememberedUs;
             SimAssert.That(!knew,
                 $"two clusters are bootstrapped, {one.Cluster} by {Describe(one.List)} and {other.Cluster} by {Describe(other.List)}, although {caller} had "
@@ -121,7 +121,7 @@ internal sealed class BootstrapInvariants(SimulatedWorld world)
     private static string Describe(Configuration? list) => list is null
         ? "nobody" : string.Join(',', list.Voters.Select(member => $"{member.Id}={member.Name}"));
 
-    private readonly record struct Timestamp(int Incarnation, long AtUs);
+    private readonly record struct IncarnationTimestamp(int Incarnation, long AtUs);
 
     private sealed record BootstrappedCluster(ClusterId Cluster, Configuration List)
     {

@@ -123,7 +123,7 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
         KvOperations ifAbsent = new();
         ifAbsent.Put(new PutCommand(key, "1"u8, lease: LeaseBinding.WithTtl(_random.Between(1000, 3000))));
         KvOperations ifPresent = new();
-        ifPresent.Read(new RangeQuery(KeyRange.From(default)) { Order = ItemOrder.ModRevision, IsDescending = true, Limit = 3 });
+        ifPresent.Read(new RangeQuery(KeyRange.From(default)) { Order = RangeSortOrder.ModRevision, IsDescending = true, Limit = 3 });
         ifPresent.Delete(new DeleteCommand(key));
         ifPresent.Put(new PutCommand("shared"u8, "1"u8));
         return Request("transaction", new KvTransaction([KvCompare.Of(key, KvCompareTarget.Exists, KvCompareOperator.Equal, 0)], ifAbsent, ifPresent).Encode());

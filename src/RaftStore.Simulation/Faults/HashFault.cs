@@ -46,7 +46,7 @@ internal sealed class HashFault
 
         UInt128 hash = ~UInt128.Parse(report.State.Hash, NumberStyles.HexNumber, CultureInfo.InvariantCulture);
         StateHash other = report.State with { Hash = hash.ToString("x32", CultureInfo.InvariantCulture) };
-        PeerFrame altered = StateHashCodec.Encode(new Envelope(_world.Cluster, from, receiver.Id, report.Term), report with { State = other });
+        PeerFrame altered = StateHashCodec.Encode(new FrameEnvelope(_world.Cluster, from, receiver.Id, report.Term), report with { State = other });
         return SimulatedNetwork.Flatten(altered);
     }
 

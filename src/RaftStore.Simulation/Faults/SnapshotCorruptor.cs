@@ -57,7 +57,7 @@ internal static class SnapshotCorruptor
 
     private static CorruptKeyVersion? Alter(byte[] content)
     {
-        List<ValueLocation> places = [.. PlacesIn(content)];
+        List<SnapshotValueLocation> places = [.. PlacesIn(content)];
         if (places.Find(place => place.KeyText == Workload.LastingKey) is not { } chosen)
         {
             return null;
@@ -65,7 +65,7 @@ internal static class SnapshotCorruptor
 
         content[chosen.ValueOffset] = CorruptKeyVersion.Mark;
         VersionTotals totals = default;
-        foreach (ValueLocation place in places)
+        foreach (SnapshotValueLocation place in places)
         {
             byte[] keyAndValue = [.. place.Key.Span, .. content.AsSpan(place.ValueOffset, place.ValueBytes)];
             totals.Add(new KvItemSpan(keyAndValue, place.Key.Length, place.Stamp), replacedBytes: 0);
@@ -76,7 +76,7 @@ internal static class SnapshotCorruptor
         return new CorruptKeyVersion(chosen.KeyText, chosen.Stamp.ModRevision);
     }
 
-    private static IEnumerable<ValueLocation> PlacesIn(byte[] content)
+    private static IEnumerable<SnapshotValueLocation> PlacesIn(byte[] content)
     {
         int offset = KeysOffset(content);
         while (offset < content.Length)
@@ -88,7 +88,7 @@ internal static class SnapshotCorruptor
             for (int i = 0; i < versions; i++)
             {
                 VersionMetadata stamp = SnapshotFormat.ReadVersionHeader(content.AsSpan(offset), out int valueBytes);
-                yield return new ValueLocation(key, stamp, offset + SnapshotFormat.VersionHeaderBytes, valueBytes);
+                yield return new SnapshotValueLocation(key, stamp, offset + SnapshotFormat.VersionHeaderBytes, valueBytes);
                 offset += SnapshotFormat.VersionHeaderBytes + valueBytes;
             }
         }
@@ -112,7 +112,7 @@ internal static class SnapshotCorruptor
         return offset;
     }
 
-    private sealed record ValueLocation(ReadOnlyMemory<byte> Key, VersionMetadata Stamp, int ValueOffset, int ValueBytes)
+    private sealed record SnapshotValueLocation(ReadOnlyMemory<byte> Key, VersionMetadata Stamp, int ValueOffset, int ValueBytes)
     {
         public string KeyText => Encoding.ASCII.GetString(Key.Span);
     }

@@ -174,12 +174,12 @@ internal sealed class ConfigurationInvariants
         }
     }
 
-    // ZoneTolerance must agree with the simulator's own quorum rule on whether the cluster survives the loss of each zone.
+    // ZoneFailureTolerance must agree with the simulator's own quorum rule on whether the cluster survives the loss of each zone.
     private void CheckZones(Configuration before, Configuration now)
     {
         _invariants.Coverage.Hit("member moved to another zone",
             now.Members.Count(member => before.Find(member.Id) is { Zone: not "" } old && old.Zone != member.Zone));
-        var tolerance = ZoneTolerance.Of(now);
+        var tolerance = ZoneFailureTolerance.Of(now);
         foreach (string zone in tolerance.Zones)
         {
             bool remains = Decides(now, id => IsUp(id) && now.Find(id)!.Zone is { Length: > 0 } own && own != zone);

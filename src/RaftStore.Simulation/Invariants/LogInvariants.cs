@@ -7,7 +7,7 @@ namespace RaftStore.Simulation.Invariants;
 /// <summary>Invariants of the logs in memory.</summary>
 internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationInvariants configurations, ModelInvariants model)
 {
-    private readonly Dictionary<(long FirstIndex, long Term), ObservedBatch> _known = [];
+    private readonly Dictionary<(long FirstIndex, long Term), ObservedEntryBatch> _known = [];
     private readonly Dictionary<EntryId, EntryBatch> _byEnd = [];
     private readonly SortedDictionary<long, CommittedBatch> _committed = [];
     private readonly Dictionary<NodeId, ObservedLog> _seen = [];
@@ -71,14 +71,14 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
     // I2: entries with the same index and term have the same batch and the same previous entry. By induction, the logs match up to that entry.
     private void CheckMatching(NodeId id, EntryBatch batch, EntryId before)
     {
-        ObservedBatch here = new(batch.LastIndex, batch.Crc, before);
+        ObservedEntryBatch here = new(batch.LastIndex, batch.Crc, before);
         if (_known.TryAdd((batch.FirstIndex, batch.Term), here))
         {
             _byEnd[batch.Last] = batch;
         }
         else
         {
-            ObservedBatch there = _known[(batch.FirstIndex, batch.Term)];
+            ObservedEntryBatch there = _known[(batch.FirstIndex, batch.Term)];
             SimAssert.That(there == here,
                 $"{id} holds {batch} with checksum {batch.Crc:x8} after {before}, but elsewhere it ended in {there.LastIndex} with checksum "
                 + $"{there.Crc:x8} after {there.Before}");
@@ -182,5 +182,5 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
 
     private sealed record CommittedBatch(EntryBatch Batch, long Term);
 
-    private readonly record struct ObservedBatch(long LastIndex, uint Crc, EntryId Before);
+    private readonly record struct ObservedEntryBatch(long LastIndex, uint Crc, EntryId Before);
 }

@@ -24,7 +24,7 @@ internal sealed class SimulatedMachine : IPeerTransport
     private readonly RandomStream _random;
     private readonly RandomStream _loopTimes;
     private readonly MachineWorkers _workers;
-    private readonly RemovalHandler _removal;
+    private readonly MemberRemovalHandler _removal;
     private readonly int _clockPercent;
     private readonly Action _runLoop;
     private DataDirectory? _directory;
@@ -46,7 +46,7 @@ internal sealed class SimulatedMachine : IPeerTransport
         _loopTimes = new RandomStream(world.Seed, $"pump times {number}");
         _workers = new MachineWorkers(world, this);
         Disk = new SimulatedDisk(new RandomStream(world.Seed, $"disk {number}"));
-        _removal = new RemovalHandler(world, this);
+        _removal = new MemberRemovalHandler(world, this);
         ApplyDelay = new ApplyDelay(world, this);
 
         // Created once, because it is scheduled repeatedly.

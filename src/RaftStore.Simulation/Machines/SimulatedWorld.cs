@@ -21,7 +21,7 @@ internal abstract class SimulatedWorld
         Events = new EventHeap(seed);
         Trace = new Trace(Events, listener);
         Network = new SimulatedNetwork(Events, new RandomStream(seed, "network"), Deliver) { Faults = profile.Network };
-        Evidence = new EvidenceReporter(this);
+        Evidence = new PeerFailureReporter(this);
     }
 
     public ulong Seed { get; }
@@ -34,7 +34,7 @@ internal abstract class SimulatedWorld
 
     public SimulatedNetwork Network { get; }
 
-    public EvidenceReporter Evidence { get; }
+    public PeerFailureReporter Evidence { get; }
 
     public CoverageCounters Coverage { get; } = new();
 

@@ -34,7 +34,7 @@ public sealed class LiveLogReader(string directory, ClusterId cluster)
     public void Read(IFileSystem files, EntryId snapshot, Func<string, long, bool> isUnchanged)
     {
         // A scan modifies the previous scan's result, so that result must be discarded if the scan fails.
-        CachedScan? earlier = _scanned is null ? null : new CachedScan(_scanned, isUnchanged);
+        CachedLogScan? earlier = _scanned is null ? null : new CachedLogScan(_scanned, isUnchanged);
         _scanned = null;
         _continuesFromSnapshot = false;
         using HardStateFile hardState = HardStateFile.Open(files, directory, cluster);

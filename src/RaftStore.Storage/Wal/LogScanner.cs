@@ -53,7 +53,7 @@ internal sealed class ScannedLog
 /// <param name="Log">The earlier scan's result. The next scan modifies this object, so discard it if that scan fails.</param>
 /// <param name="IsUnchanged">Given a path and a length n, returns true if the file's first n bytes have not changed since the earlier scan. If the file had
 /// fewer than n bytes, returns true only if the whole file is unchanged.</param>
-internal readonly record struct CachedScan(ScannedLog Log, Func<string, long, bool> IsUnchanged);
+internal readonly record struct CachedLogScan(ScannedLog Log, Func<string, long, bool> IsUnchanged);
 
 /// <summary>Reads the segments at startup. The scanner follows the chain of records from the oldest segment. Where the chain stops,
 /// <see cref="WalRecoveryTable"/> decides whether the log is intact. Nothing on the disk is changed.</summary>
@@ -92,7 +92,7 @@ internal sealed class LogScanner
     /// <exception cref="DataDirectoryException">Durable data is damaged or missing.</exception>
     internal static ScannedLog Scan(
         IFileSystem files, string directory, ClusterId cluster, DurableLogEnd durable, long wantedAfter, long maxTerm, long markStepBytes,
-        CachedScan? earlier = null, ReplayBuffer? replayBuffer = null)
+        CachedLogScan? earlier = null, ReplayBuffer? replayBuffer = null)
     {
         LogScanner scanner = new(files, directory, cluster, durable, wantedAfter, replayBuffer);
         List<(long Sequence, SegmentHeader Header, uint Crc)> started = scanner.FindSegmentsInUse();
@@ -219,7 +219,7 @@ internal sealed class LogScanner
 
     /// <summary>Whether this scan can resume where the earlier scan ended. The term, the epoch and the scanned segments must be unchanged, and the durable end
     /// must not have moved back.</summary>
-    private bool CanResume(CachedScan earlier, List<(long Sequence, SegmentHeader Header, uint Crc)> started, long maxTerm)
+    private bool CanResume(CachedLogScan earlier, List<(long Sequence, SegmentHeader Header, uint Crc)> started, long maxTerm)
     {
         List<LogSegment> segments = earlier.Log.Segments;
         (DurableLogEnd durable, long term) = earlier.Log.ReadBy;
@@ -356,7 +356,7 @@ internal sealed class LogScanner
     }
 
     /// <summary>Checks whether the first spare file was ever in use. If so, the file is really a segment with a corrupt header.</summary>
-    private void CheckSpares(ScannedLog log, CachedScan? earlier)
+    private void CheckSpares(ScannedLog log, CachedLogScan? earlier)
     {
         if (log.Spares.Count == 0)
         {

@@ -284,7 +284,7 @@ public sealed class WriteAheadLog : IDisposable
         // The bytes just read may exist only in the page cache, even if their pages are marked clean.
         if (_segments.Count > 0)
         {
-            TailRewriter.MakeDurable(_files, _directory, _durable.Value.Position, scanned.End, scanned.Chain);
+            LogTailRewriter.MakeDurable(_files, _directory, _durable.Value.Position, scanned.End, scanned.Chain);
             _writer.Use(_files.Open(WalDirectory.SegmentPath(_directory, _segments[^1].Sequence), FileOpenMode.ReadWrite), scanned.End.OffsetBytes);
         }
 

@@ -17,8 +17,8 @@ public static class LeaseModel
     {
         long safeUntilUs = lease.SafeUntilUs();
         bool hadKeys = false;
-        Call? end = null;
-        foreach (Call call in lease.Calls.Where(call => call.Outcome is CallOutcome.Done or CallOutcome.Gone))
+        CoordinationCall? end = null;
+        foreach (CoordinationCall call in lease.Calls.Where(call => call.Outcome is CallOutcome.Done or CallOutcome.Gone))
         {
             if (call.Keys is not (0 or Keys))
             {

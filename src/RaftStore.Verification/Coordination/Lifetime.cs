@@ -3,14 +3,14 @@ namespace RaftStore.Verification.Coordination;
 /// <summary>The history of one lease, session or lock acquisition, as its client saw it.</summary>
 /// <param name="TtlUs">The lease's time to live, in microseconds.</param>
 /// <param name="Calls">The acknowledged grant, then all other requests. Each request was sent after the previous request completed or was abandoned.</param>
-public sealed record Lifetime(long TtlUs, IReadOnlyList<Call> Calls)
+public sealed record Lifetime(long TtlUs, IReadOnlyList<CoordinationCall> Calls)
 {
     /// <summary>The allowed clock error. It covers the 10 ms resolution of cluster time (1 % of the shortest lease), and clock drift between the nodes and the
     /// clients.</summary>
     private const int ClockErrorPercent = 5;
 
     /// <summary>The request that granted the lease, the session or the lock.</summary>
-    public Call Grant => Calls[0];
+    public CoordinationCall Grant => Calls[0];
 
     /// <summary>The TTL minus the allowed clock error.</summary>
     internal long SafeTtlUs => TtlUs * (100 - ClockErrorPercent) / 100;

@@ -16,7 +16,7 @@ public static class LockModel
         ILookup<long, long> revisions = byToken.SelectMany(AppliedWrites).ToLookup(write => write.Token, write => write.Revision);
 
         // Two of the later grants (those with higher tokens): Next has the lowest token, and First has the earliest response.
-        (Call Next, Call First)? later = null;
+        (CoordinationCall Next, CoordinationCall First)? later = null;
         foreach (Lifetime hold in byToken)
         {
             RuleViolation? violation = later is var (next, first) ? Compare(hold, revisions[TokenOf(hold)].DefaultIfEmpty().Max(), next, first) : null;
@@ -29,7 +29,7 @@ public static class LockModel
         }
     }
 
-    private static RuleViolation? Compare(Lifetime hold, long lastWriteRevision, Call next, Call first)
+    private static RuleViolation? Compare(Lifetime hold, long lastWriteRevision, CoordinationCall next, CoordinationCall first)
     {
         string subject = SubjectOf(hold);
         if (next.Revision == TokenOf(hold))
@@ -57,7 +57,7 @@ public static class LockModel
     /// <summary>The writes known to be applied: acknowledged writes, and any write that they overwrote, regardless of its response.</summary>
     private static IEnumerable<(long Token, long Revision)> AppliedWrites(Lifetime hold)
     {
-        foreach (Call write in hold.Calls.Where(call => call is { Kind: CallKind.Write, IsDone: true }))
+        foreach (CoordinationCall write in hold.Calls.Where(call => call is { Kind: CallKind.Write, IsDone: true }))
         {
             yield return (TokenOf(hold), write.Revision);
             if (write.Replaced is { } replaced)

@@ -5,8 +5,8 @@ namespace RaftStore.Verification.Coordination;
 /// <summary>A quota's usage and the contents of its prefix, both read at the same revision.</summary>
 /// <param name="ReportedBytes">The usage that the cluster reported for the quota; null if it reported no quota.</param>
 /// <param name="ListedBytes">The size of the keys and values that a list at the same revision returned.</param>
-/// <param name="Writes">The <see cref="Call.Sequence"/> of the writes whose values the list returned.</param>
-public sealed record QuotaReading(long? ReportedBytes, long ListedBytes, IReadOnlyList<long> Writes);
+/// <param name="Writes">The <see cref="CoordinationCall.Sequence"/> of the writes whose values the list returned.</param>
+public sealed record QuotaUsageObservation(long? ReportedBytes, long ListedBytes, IReadOnlyList<long> Writes);
 
 /// <summary>Checks that a prefix never exceeds its quota, that its usage is exact, and that a refused write is never visible.</summary>
 /// <remarks>The quota was set while the prefix was empty, and does not change. Each write is sent once, and has its own sequence number.</remarks>
@@ -15,12 +15,12 @@ public static class QuotaModel
     /// <summary>The broken rules.</summary>
     /// <param name="maxBytes">The quota.</param>
     /// <param name="calls">The requests of all clients, in any order. A write that the quota refused is <see cref="CallOutcome.Gone"/>.</param>
-    public static IEnumerable<RuleViolation> Check(long maxBytes, IReadOnlyCollection<Call> calls)
+    public static IEnumerable<RuleViolation> Check(long maxBytes, IReadOnlyCollection<CoordinationCall> calls)
     {
         const string Subject = "the quota";
-        Dictionary<long, Call> refused = calls.Where(call => call is { Kind: CallKind.Write, Outcome: CallOutcome.Gone or CallOutcome.NotApplied })
+        Dictionary<long, CoordinationCall> refused = calls.Where(call => call is { Kind: CallKind.Write, Outcome: CallOutcome.Gone or CallOutcome.NotApplied })
             .ToDictionary(call => call.Sequence);
-        foreach (Call read in calls)
+        foreach (CoordinationCall read in calls)
         {
             if (read.Quota is not { } seen)
             {

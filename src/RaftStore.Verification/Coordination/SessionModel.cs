@@ -14,9 +14,9 @@ public static class SessionModel
     {
         string subject = Invariant($"session {session.Grant.Lease}");
         Dictionary<long, long> firstSentUs = new() { [0] = session.Grant.SentUs };
-        Dictionary<long, Call> responses = [];
+        Dictionary<long, CoordinationCall> responses = [];
         long newest = 0;
-        foreach (Call call in session.Calls)
+        foreach (CoordinationCall call in session.Calls)
         {
             long sequence = call.Sequence;
             firstSentUs.TryAdd(sequence, call.SentUs);
@@ -24,7 +24,7 @@ public static class SessionModel
             switch (call.Kind, call.Outcome)
             {
                 case (CallKind.Write, CallOutcome.Done)
-                    when responses.TryGetValue(sequence, out Call? first) && (first.Revision, first.Version) != (call.Revision, call.Version):
+                    when responses.TryGetValue(sequence, out CoordinationCall? first) && (first.Revision, first.Version) != (call.Revision, call.Version):
                     return new RuleViolation(subject, "gave different responses", Invariant($"for number {sequence}, {Describe(first)}, but {Describe(call)}"));
                 case (CallKind.Write, CallOutcome.Done) when call.Version != sequence:
                 case (CallKind.Read, CallOutcome.Done) when call.Version < responses.Count || call.Version > newest:
@@ -44,5 +44,5 @@ public static class SessionModel
         return null;
     }
 
-    private static string Describe(Call write) => Invariant($"{write} got revision {write.Revision} and version {write.Version}");
+    private static string Describe(CoordinationCall write) => Invariant($"{write} got revision {write.Revision} and version {write.Version}");
 }

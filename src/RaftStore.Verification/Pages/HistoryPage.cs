@@ -23,7 +23,7 @@ public static class HistoryPage
             html.Append(violation.IsShortest
                 ? "<p class=\"soft\">The violation needs every one of the marked operations.</p>\n"
                 : "<p class=\"soft\">There was no time to shorten this fully: some of the marked operations may not matter.</p>\n");
-            html.Append("<div class=\"scroll\">").Append(HistoryDrawing.Svg(violation, history, unitsPerSecond)).Append("</div>\n").Append(Legend);
+            html.Append("<div class=\"scroll\">").Append(HistoryDiagram.Svg(violation, history, unitsPerSecond)).Append("</div>\n").Append(Legend);
             int told = Math.Min(violation.Piece.Count, MaxDescribed);
             html.Append("<ol class=\"told\">");
             foreach (string sentence in violation.Sentences.Take(told))

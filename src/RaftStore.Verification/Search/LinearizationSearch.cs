@@ -14,7 +14,7 @@ internal enum SearchOutcome
 /// <remarks> Four more rules keep the search short. A read that matches the state is linearized at once and never reconsidered. Such a read changes nothing, so
 /// it can always come first. A value is not overwritten while a remaining read observes it, because no value is written twice. Writes with known revisions have
 /// a fixed order, and a response's revision fixes the operation's position among these writes. An optional write is tried only if the next operation does not
-/// match the current state (see <see cref="SearchProblem"/>). </remarks>
+/// match the current state (see <see cref="LinearizationProblem"/>). </remarks>
 internal sealed class LinearizationSearch
 {
     /// <summary>The sequences of optional writes to try before an operation that does not match the state. No sequence needs more than two writes, because one
@@ -32,7 +32,7 @@ internal sealed class LinearizationSearch
         [OptionalWriteChoice.ConditionalDelete, OptionalWriteChoice.PutIfAbsent],
     ];
 
-    private readonly SearchProblem _problem;
+    private readonly LinearizationProblem _problem;
     private readonly RequiredOperation[] _operations;
     private readonly CallReturnList _order;
     private readonly SearchCache _cache;
@@ -48,7 +48,7 @@ internal sealed class LinearizationSearch
     /// <summary>The remaining operation that ends first; -1 if not computed yet. The value is cached while the next operation is chosen.</summary>
     private int _firstEnd = -1;
 
-    public LinearizationSearch(SearchProblem problem, SearchLimits limits)
+    public LinearizationSearch(LinearizationProblem problem, SearchLimits limits)
     {
         _problem = problem;
         _limits = limits;

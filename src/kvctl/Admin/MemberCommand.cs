@@ -171,7 +171,7 @@ internal static class MemberCommand
             string added = session.Parsed.GetValue(name) ?? old;
             MemberChangeResponse done = await session.Client.Members.ReplaceAsync(old, added, session.Parsed.GetValue(peer)!, session.Parsed.GetValue(force),
                 session.Parsed.GetValue(zone), cancellationToken);
-            string zoneFlag = done.Members?.FirstOrDefault(one => one.Id == done.Id)?.Zone is { } given ? $"--zone {Escaper.Line(given)} " : "";
+            string zoneFlag = done.Members?.FirstOrDefault(one => one.Id == done.Id)?.Zone is { } given ? $"--zone {TerminalEscaper.Line(given)} " : "";
             PrintChange(session, done, $"{added} (id {done.Id}) will replace {old}. Start it with an empty data directory:\n"
                 + $"  raftstore --name {added} --data DIRECTORY --listen http://HOST:PORT --peer-listen {session.Parsed.GetValue(peer)} "
                 + $"{zoneFlag}--join {await FindJoinAddressAsync(session, old, added, cancellationToken)}"
@@ -258,20 +258,20 @@ internal static class MemberCommand
 
         // During a replacement, the old and the new member have the same name until the new member becomes a voter.
         string? leader = cluster.Members.Where(member => member.Name == cluster.Leader).MaxBy(member => member.Role == "voter")?.Id;
-        string[] headings = ["id", "name", "role", .. PlacementOutput.Headings(cluster), "peer", "client", "match", "lag", "health"];
-        Tables.Print(session.Io, headings, cluster.Members.Select(string[] (member) =>
+        string[] headings = ["id", "name", "role", .. PlacementFormatter.Headings(cluster), "peer", "client", "match", "lag", "health"];
+        TablePrinter.Print(session.Io, headings, cluster.Members.Select(string[] (member) =>
         [
             member.Id,
             member.Name,
             member.Id == leader ? "leader" : RoleOf(member),
-            .. PlacementOutput.Cells(cluster, member),
+            .. PlacementFormatter.Cells(cluster, member),
             member.Peer ?? "",
             member.Client?.Replace("http://", "", StringComparison.Ordinal) ?? "",
             member.Healthy == true ? member.MatchIndex?.ToString(CultureInfo.InvariantCulture) ?? "" : "",
             member.Healthy == true ? member.Lag?.ToString(CultureInfo.InvariantCulture) ?? "" : "",
             isFromLeader ? HealthOf(member) : "unknown",
         ]), "match", "lag", "id", "client");
-        PlacementOutput.PrintSummary(session, cluster);
+        PlacementFormatter.PrintSummary(session, cluster);
         if (!isFromLeader)
         {
             session.Note("no leader responds, and only a leader knows who is healthy; kvctl status asks every node itself");
@@ -302,7 +302,7 @@ internal static class MemberCommand
     {
         bool isFromLeader = IsFromLeader(cluster);
         json.WriteString("leader", cluster.Leader);
-        PlacementOutput.WriteZones(json, cluster);
+        PlacementFormatter.WriteZones(json, cluster);
         json.WriteStartArray("members");
         foreach (ClusterMember member in cluster.Members)
         {
@@ -310,7 +310,7 @@ internal static class MemberCommand
             json.WriteString("id", member.Id);
             json.WriteString("name", member.Name);
             json.WriteString("role", member.Role);
-            PlacementOutput.Write(json, member);
+            PlacementFormatter.Write(json, member);
             json.WriteString("peer", member.Peer);
             json.WriteString("client", member.Client);
             if (isFromLeader)

@@ -74,7 +74,7 @@ internal static class QuotaCommand
         delete.SetAction(isWrite: true, async (session, cancellationToken) =>
         {
             PrefixQuotaInfo quota = await session.Client.Maintenance.DeleteQuotaAsync(prefix.Read(session), cancellationToken);
-            session.Print(session.IsJson ? Json.Line(quota, ApiJson.Default.PrefixQuotaInfo) : $"deleted the quota of {Escaper.Line(NameOf(quota))}\n");
+            session.Print(session.IsJson ? Json.Line(quota, ApiJson.Default.PrefixQuotaInfo) : $"deleted the quota of {TerminalEscaper.Line(NameOf(quota))}\n");
             return ExitCode.Ok;
         });
         return delete;
@@ -92,7 +92,7 @@ internal static class QuotaCommand
             return;
         }
 
-        Tables.Print(session.Io, ["prefix", "size", "size limit", "keys", "key limit", "full"], quotas.Select(quota => new[]
+        TablePrinter.Print(session.Io, ["prefix", "size", "size limit", "keys", "key limit", "full"], quotas.Select(quota => new[]
         {
             NameOf(quota), Size(quota.UsedBytes), Size(quota.MaxBytes), $"{quota.UsedKeys}", $"{quota.MaxKeys?.ToString(CultureInfo.InvariantCulture) ?? "-"}",
             $"{PercentOf(quota)} %",

@@ -87,7 +87,7 @@ internal static class SettingsCommand
         }
         else
         {
-            Tables.Print(session.Io, ["setting", "value"], settings.All.Select(setting => new[] { setting.Key, setting.Value }));
+            TablePrinter.Print(session.Io, ["setting", "value"], settings.All.Select(setting => new[] { setting.Key, setting.Value }));
         }
     }
 

@@ -35,8 +35,8 @@ internal static class StatusCommand
         else
         {
             session.Print(view.Headline + "\n");
-            Tables.Print(session.Io, Headings(view), view.Rows.Select(row => Cells(row, view)), OptionalColumns);
-            PlacementOutput.PrintSummary(session, view.Cluster);
+            TablePrinter.Print(session.Io, Headings(view), view.Rows.Select(row => Cells(row, view)), OptionalColumns);
+            PlacementFormatter.PrintSummary(session, view.Cluster);
             PrintMemory(session, view);
         }
 
@@ -120,7 +120,7 @@ internal static class StatusCommand
 
     private static string[] Headings(ClusterView view) =>
     [
-        "member", "address", "role", .. PlacementOutput.Headings(view.Cluster),
+        "member", "address", "role", .. PlacementFormatter.Headings(view.Cluster),
         "term", "leader", "commit", "applied", "lag", "revision", "keys", "state hash", "version", "health",
     ];
 
@@ -136,7 +136,7 @@ internal static class StatusCommand
             sharesName ? $"{row.Name} (id {row.Member!.Id})" : row.Name ?? "?",
             row.Address ?? "",
             row.Role ?? "",
-            .. PlacementOutput.Cells(view.Cluster, row.Member),
+            .. PlacementFormatter.Cells(view.Cluster, row.Member),
             Text(status?.Term),
             status is null ? "" : status.Leader ?? "none",
             Text(status?.CommitIndex),
@@ -156,7 +156,7 @@ internal static class StatusCommand
         json.WriteString("leader", view.Leader is { Length: > 0 } leader ? leader : null);
         json.WriteNumber("term", view.Term);
         json.WriteNumber("commitIndex", view.CommitIndex);
-        PlacementOutput.WriteZones(json, view.Cluster);
+        PlacementFormatter.WriteZones(json, view.Cluster);
         json.WriteStartArray("members");
         foreach (MemberRow row in view.Rows)
         {
@@ -167,7 +167,7 @@ internal static class StatusCommand
             json.WriteBoolean("reachable", row.Status is not null);
             json.WriteString("health", row.Health);
             Json.WriteOptional(json, "role", row.Status?.Role ?? row.Member?.Role);
-            PlacementOutput.Write(json, row.Member);
+            PlacementFormatter.Write(json, row.Member);
             Json.WriteOptional(json, "term", row.Status?.Term);
             Json.WriteOptional(json, "leader", row.Status?.Leader);
             Json.WriteOptional(json, "commitIndex", row.Status?.CommitIndex);

@@ -84,11 +84,11 @@ internal static class TopCommand
             }
 
             session.Print(string.Create(CultureInfo.InvariantCulture, $"{view.Headline}, {DateTime.Now:HH:mm:ss}\n"));
-            Tables.Print(session.Io, Headings, view.Rows.Select(row => Cells(row, view, before, now)), OptionalColumns);
+            TablePrinter.Print(session.Io, Headings, view.Rows.Select(row => Cells(row, view, before, now)), OptionalColumns);
             foreach (MemberRow row in view.Rows.Where(row => row.Status?.Queued is { Count: > 0 }))
             {
                 IEnumerable<string> clients = row.Status!.Queued!.Select(one => $"{Text(one.Waiting)} {one.Level} of {one.Client}");
-                session.Print(Escaper.Line($"queued on {row.Name ?? row.Address}: {string.Join(", ", clients)}") + "\n");
+                session.Print(TerminalEscaper.Line($"queued on {row.Name ?? row.Address}: {string.Join(", ", clients)}") + "\n");
             }
 
             if (i == tables)

@@ -28,7 +28,7 @@ internal static class RoleCommand
             }
             else
             {
-                Tables.Print(session.Io, ["name", "keys", "cluster"], roles.Select(role => new[]
+                TablePrinter.Print(session.Io, ["name", "keys", "cluster"], roles.Select(role => new[]
                 {
                     role.Name,
                     string.Join(", ", role.Permissions.Select(permission => $"{permission.Access} {KeysOf(permission)}")),

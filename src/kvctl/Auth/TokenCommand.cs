@@ -26,7 +26,7 @@ internal static class TokenCommand
             }
             else
             {
-                Tables.Print(session.Io, ["name", "roles", "expires"],
+                TablePrinter.Print(session.Io, ["name", "roles", "expires"],
                     tokens.Select(token => new[] { token.Name, string.Join(", ", token.Roles), token.Expires is { } end ? $"{end:u}" : "never" }));
             }
 

@@ -33,7 +33,7 @@ internal static class UserCommand
             }
             else
             {
-                Tables.Print(session.Io, ["name", "roles", "password"],
+                TablePrinter.Print(session.Io, ["name", "roles", "password"],
                     users.Select(user => new[] { user.Name, string.Join(", ", user.Roles), user.HasPassword ? "yes" : "no" }));
             }
 

@@ -259,7 +259,7 @@ internal sealed class BackupCommand
         };
     }
 
-    private static void PrintBackups(Session session, IEnumerable<BackupInfo> backups) => Tables.Print(session.Io, ["time", "revision", "bytes", "name"],
+    private static void PrintBackups(Session session, IEnumerable<BackupInfo> backups) => TablePrinter.Print(session.Io, ["time", "revision", "bytes", "name"],
         backups.Select(backup => new[] { ArchiveFile.Format(backup.Time), Number(backup.Revision), Number(backup.Bytes), backup.Name }), "bytes", "name");
 
     private static void PrintRanges(Session session, BackupCatalog catalog)

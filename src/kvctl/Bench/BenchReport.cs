@@ -22,7 +22,7 @@ internal static class BenchReport
         }
 
         string[] optionalColumns = [.. options.Pids.Select(pid => $"{pid} µs/op"), "p99.9 ms", "p90 ms", "generator µs/op"];
-        Tables.Print(io, headings, results.Select(result => Cells(options, result)), optionalColumns);
+        TablePrinter.Print(io, headings, results.Select(result => Cells(options, result)), optionalColumns);
     }
 
     /// <summary>One line for each run with errors. The line counts the errors by kind.</summary>

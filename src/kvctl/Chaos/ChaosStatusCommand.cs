@@ -31,7 +31,7 @@ internal static class ChaosStatusCommand
             }
             else
             {
-                Tables.Print(session.Io, ["node", "faults", "lost", "late"], rows.Select(row => new[]
+                TablePrinter.Print(session.Io, ["node", "faults", "lost", "late"], rows.Select(row => new[]
                 {
                     row.Node.Name,
                     row.Faults is null ? row.Problem : Describe(row.Faults),

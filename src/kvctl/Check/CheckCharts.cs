@@ -52,7 +52,7 @@ internal sealed class CheckCharts
             $"<svg class=\"chart\" viewBox=\"0 0 {Left + Width + 24} {bottom + 26}\" width=\"100%\" role=\"img\" aria-label=\"Operations, latency, leaders "
             + $"and faults over time\">\n<defs><pattern id=\"hatch\" width=\"7\" height=\"7\" patternUnits=\"userSpaceOnUse\" "
             + $"patternTransform=\"rotate(45)\"><rect fill=\"var(--fault)\" width=\"1.5\" height=\"7\"/></pattern></defs>\n");
-        foreach (FaultSpan fault in _summary.Faults)
+        foreach (FaultInterval fault in _summary.Faults)
         {
             svg.Append(CultureInfo.InvariantCulture,
                 $"<rect fill=\"url(#hatch)\" opacity=\".35\" x=\"{N(X(fault.FromUs))}\" y=\"{RateTop}\" width=\"{N(X(fault.ToUs) - X(fault.FromUs))}\" "
@@ -171,7 +171,7 @@ internal sealed class CheckCharts
 
     private void DrawFaults(StringBuilder svg, FaultKind[] kinds, double top)
     {
-        foreach (FaultSpan fault in _summary.Faults)
+        foreach (FaultInterval fault in _summary.Faults)
         {
             double y = top + (Array.IndexOf(kinds, fault.Kind) * Row);
             double width = Math.Max(3, X(fault.ToUs) - X(fault.FromUs));

@@ -85,7 +85,7 @@ internal static class CheckCommand
         }
 
         CheckMembers members = MembersOf(cluster, session);
-        IReadOnlyList<CheckNode> nodes = members.Nodes;
+        IReadOnlyList<CheckTargetNode> nodes = members.Nodes;
         if (options.Faults.Any(fault => fault is FaultKind.Zone or FaultKind.ZoneKill) && nodes.DistinctBy(node => node.Zone).Count() < 2)
         {
             throw new UsageException("--chaos zone and zonekill need members in different zones; start the nodes with --zone");
@@ -111,19 +111,19 @@ internal static class CheckCommand
     /// <summary>Collects all members, including learners. A member without a known client address is reported as skipped.</summary>
     private static CheckMembers MembersOf(ClusterStatus cluster, Session session)
     {
-        List<CheckNode> nodes = [];
+        List<CheckTargetNode> nodes = [];
         List<SkippedMember> skipped = [];
         foreach (ClusterMember member in cluster.Members)
         {
             if (!IsSafeName(member.Name))
             {
-                throw new UsageException($"the cluster names a member '{Escaper.Line(member.Name)}', which is not a safe argument for a script");
+                throw new UsageException($"the cluster names a member '{TerminalEscaper.Line(member.Name)}', which is not a safe argument for a script");
             }
 
             bool isLearner = member.Role == "learner";
             if (Uri.TryCreate(member.Client, UriKind.Absolute, out Uri? endpoint))
             {
-                nodes.Add(new CheckNode(member.Name, endpoint, isLearner, member.Zone));
+                nodes.Add(new CheckTargetNode(member.Name, endpoint, isLearner, member.Zone));
             }
             else
             {

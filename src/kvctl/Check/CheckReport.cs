@@ -54,7 +54,7 @@ internal static class CheckReport
         text.Append(CultureInfo.InvariantCulture, $"{Headline(summary)}\n");
         if (summary.Leaders.Count > 0)
         {
-            text.Append(CultureInfo.InvariantCulture, $"  leaders: {string.Join(", ", summary.Leaders.Select(led => Escaper.Line(led.Leader)))}\n");
+            text.Append(CultureInfo.InvariantCulture, $"  leaders: {string.Join(", ", summary.Leaders.Select(led => TerminalEscaper.Line(led.Leader)))}\n");
         }
 
         foreach ((string value, string label) in Facts(summary))
@@ -64,12 +64,12 @@ internal static class CheckReport
 
         foreach (string problem in Problems(summary).Concat(RuleViolations(summary)))
         {
-            text.Append(CultureInfo.InvariantCulture, $"  {Escaper.Line(problem)}\n");
+            text.Append(CultureInfo.InvariantCulture, $"  {TerminalEscaper.Line(problem)}\n");
         }
 
         foreach (Violation violation in summary.Result.Violations)
         {
-            text.Append('\n').Append(string.Join('\n', violation.Sentences.Select(Escaper.Line))).Append('\n');
+            text.Append('\n').Append(string.Join('\n', violation.Sentences.Select(TerminalEscaper.Line))).Append('\n');
         }
 
         return text.Append(CultureInfo.InvariantCulture, $"Report: {summary.Options.ReportPath}\n").ToString();
@@ -296,7 +296,7 @@ internal static class CheckReport
 
         body.Append("<section><h2>Faults</h2><div class=\"scroll\"><table><tr><th>fault</th><th>nodes</th><th "
             + "class=\"n\">from</th><th class=\"n\">to</th></tr>");
-        foreach (FaultSpan fault in summary.Faults.Take(MaxFaults))
+        foreach (FaultInterval fault in summary.Faults.Take(MaxFaults))
         {
             body.Append(CultureInfo.InvariantCulture,
                 $"<tr><td>{fault.Kind.ToString().ToLowerInvariant()}</td><td>{Html.Escape(fault.What)}</td><td class=\"n\">{fault.FromUs / 1e6:0.0} "

@@ -107,7 +107,7 @@ internal sealed record CheckRunOptions
 /// <summary>A node that receives requests.</summary>
 /// <param name="Endpoint">Its client address.</param>
 /// <param name="Zone">Its zone; null for none.</param>
-internal sealed record CheckNode(string Name, Uri Endpoint, bool IsLearner = false, string? Zone = null);
+internal sealed record CheckTargetNode(string Name, Uri Endpoint, bool IsLearner = false, string? Zone = null);
 
 /// <summary>A member that receives no requests, because its client address is not known.</summary>
 internal sealed record SkippedMember(string Name, bool IsLearner)
@@ -120,8 +120,8 @@ internal sealed record SkippedMember(string Name, bool IsLearner)
 /// <summary>The members of the cluster.</summary>
 /// <param name="Nodes">The members that receive requests; at least one.</param>
 /// <param name="Skipped">The members whose client address is unknown.</param>
-internal sealed record CheckMembers(IReadOnlyList<CheckNode> Nodes, IReadOnlyList<SkippedMember> Skipped);
+internal sealed record CheckMembers(IReadOnlyList<CheckTargetNode> Nodes, IReadOnlyList<SkippedMember> Skipped);
 
 /// <summary>A fault with its start and end, in microseconds since the run began.</summary>
 /// <param name="What">The affected nodes, such as "n1 | n2, n3".</param>
-internal sealed record FaultSpan(FaultKind Kind, string What, long FromUs, long ToUs);
+internal sealed record FaultInterval(FaultKind Kind, string What, long FromUs, long ToUs);

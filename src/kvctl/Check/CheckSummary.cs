@@ -8,7 +8,7 @@ internal sealed record CheckSummary
 {
     public required CheckRunOptions Options { get; init; }
 
-    public required IReadOnlyList<CheckNode> Nodes { get; init; }
+    public required IReadOnlyList<CheckTargetNode> Nodes { get; init; }
 
     /// <summary>The members that got no requests.</summary>
     public IReadOnlyList<SkippedMember> Skipped { get; init; } = [];
@@ -23,7 +23,7 @@ internal sealed record CheckSummary
 
     public required IReadOnlyList<Operation> History { get; init; }
 
-    public required IReadOnlyList<FaultSpan> Faults { get; init; }
+    public required IReadOnlyList<FaultInterval> Faults { get; init; }
 
     /// <summary>The leaders during the run; empty if no response named a leader.</summary>
     public IReadOnlyList<LeaderTerm> Leaders { get; init; } = [];

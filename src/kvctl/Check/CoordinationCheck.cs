@@ -49,11 +49,11 @@ internal sealed class CoordinationCheck
         Lifetime[] leases = LifetimesOf<LeaseWorker>();
         Lifetime[] sessions = LifetimesOf<SessionWorker>();
         Lifetime[] holds = LifetimesOf<LockWorker>();
-        Call[] ofQuota = [.. _clients.OfType<QuotaWorker>().SelectMany(client => client.Calls)];
+        CoordinationCall[] ofQuota = [.. _clients.OfType<QuotaWorker>().SelectMany(client => client.Calls)];
         int readings = ofQuota.Count(call => call.Quota is not null);
         IEnumerable<RuleViolation> violations = leases.Select(LeaseModel.Check).Concat(sessions.Select(SessionModel.Check)).OfType<RuleViolation>()
             .Concat(LockModel.Check(holds).Reverse()).Concat(QuotaModel.Check(_quotaBytes, ofQuota));
-        IGrouping<long, Call>[] tries = [.. sessions.SelectMany(session => Writes(session).GroupBy(write => write.Sequence))
+        IGrouping<long, CoordinationCall>[] tries = [.. sessions.SelectMany(session => Writes(session).GroupBy(write => write.Sequence))
             .Where(same => same.Any(write => write.IsDone))];
         (string Name, int Count)[] kinds = [("leases", leases.Length), ("sessions", tries.Length), ("locks", holds.Length), ("quotas", readings)];
         return new CoordinationResult(
@@ -78,7 +78,7 @@ internal sealed class CoordinationCheck
         lease.Calls.FirstOrDefault(call => call.Kind == CallKind.Release || call.Outcome == CallOutcome.Gone)
             is { Outcome: CallOutcome.Gone };
 
-    private static IEnumerable<Call> Writes(Lifetime lifetime) => lifetime.Calls.Where(call => call.Kind == CallKind.Write);
+    private static IEnumerable<CoordinationCall> Writes(Lifetime lifetime) => lifetime.Calls.Where(call => call.Kind == CallKind.Write);
 
     private Lifetime[] LifetimesOf<T>() where T : CoordinationWorker => [.. _clients.OfType<T>().SelectMany(client => client.Lifetimes)];
 }

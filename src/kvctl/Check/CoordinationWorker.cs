@@ -40,22 +40,22 @@ internal abstract class CoordinationWorker(CheckContext load, int seed)
     protected abstract Task UseOneAsync(CancellationToken stop);
 
     /// <summary>Records a grant. Returns the list in which the caller records later requests for that grant.</summary>
-    protected List<Call> Begin(Call grant, long ttlMs)
+    protected List<CoordinationCall> Begin(CoordinationCall grant, long ttlMs)
     {
-        List<Call> calls = [grant];
+        List<CoordinationCall> calls = [grant];
         Lifetimes.Add(new Lifetime(ttlMs * 1000, calls));
         OpenLease = grant.Lease;
         return calls;
     }
 
-    protected Task<Call> RenewAsync(long lease, CancellationToken stop) =>
+    protected Task<CoordinationCall> RenewAsync(long lease, CancellationToken stop) =>
         SendAsync(new(CallKind.Renewal, HttpMethod.Post, $"/v1/leases/{lease}/keepalive") { GoneErrors = ["lease-not-found"] }, stop);
 
     protected static long IdOf(JsonElement json, string name) => long.Parse(json.GetProperty(name).ToString(), CultureInfo.InvariantCulture);
 
     /// <summary>Sends a request once. A request in flight is not cancelled when the run stops.</summary>
     /// <exception cref="OperationCanceledException">The run is over, and nothing was sent.</exception>
-    protected async Task<Call> SendAsync(Request request, CancellationToken stop)
+    protected async Task<CoordinationCall> SendAsync(Request request, CancellationToken stop)
     {
         await Task.Delay(RequestDelay, stop);
         if (!await load.TakeTurnAsync(stop))
@@ -75,7 +75,7 @@ internal abstract class CoordinationWorker(CheckContext load, int seed)
         NodeConnection node = NextNode();
         long sentUs = load.NowUs;
         (bool IsOk, byte[] Body)? response = await node.SendAsync(message);
-        Call unknown = new(request.Kind, CallOutcome.Unknown, node.Node.Name, SentUs: sentUs, CompletedUs: load.NowUs);
+        CoordinationCall unknown = new(request.Kind, CallOutcome.Unknown, node.Node.Name, SentUs: sentUs, CompletedUs: load.NowUs);
         try
         {
             return response switch
@@ -115,6 +115,6 @@ internal abstract class CoordinationWorker(CheckContext load, int seed)
         public IReadOnlyList<string> GoneErrors { get; init; } = [];
 
         /// <summary>Copies the fields of a successful response into the call.</summary>
-        public Func<Call, JsonElement, Call> Read { get; init; } = (done, _) => done;
+        public Func<CoordinationCall, JsonElement, CoordinationCall> Read { get; init; } = (done, _) => done;
     }
 }

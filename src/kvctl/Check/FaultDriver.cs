@@ -19,17 +19,17 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
 
     private readonly CancellationTokenSource _aborted = new();
     private readonly Random _random = new(options.Seed);
-    private readonly List<FaultSpan> _spans = [];
+    private readonly List<FaultInterval> _spans = [];
     private readonly Stack<(string What, bool IsTriedOnce, Func<Task<string?>> Undo)> _undo = new();
     private readonly List<string> _problems = [];
     private int _omittedProblems;
     private int _lostZones;
 
     /// <summary>The injected faults and their times. If an injection partly failed, only the successful part is listed.</summary>
-    public IReadOnlyList<FaultSpan> Spans => _spans;
+    public IReadOnlyList<FaultInterval> Spans => _spans;
 
     /// <summary>The greedy client of <see cref="FaultKind.Flood"/>, with the responses that it got.</summary>
-    public Flood Flood { get; } = new(options, clock);
+    public RequestFloodFault Flood { get; } = new(options, clock);
 
     /// <summary>The current fault; null if there is none.</summary>
     public string? Now { get; private set; }
@@ -139,7 +139,7 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
         await HealAsync();
         if (hit.Length > 0)
         {
-            _spans.Add(new FaultSpan(kind, hit.Length == results.Length ? what : $"{what} (only at {string.Join(", ", hit)})", from,
+            _spans.Add(new FaultInterval(kind, hit.Length == results.Length ? what : $"{what} (only at {string.Join(", ", hit)})", from,
                 NodeConnection.NowUs(clock)));
         }
 
@@ -206,12 +206,12 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
         List<(string Node, string? Error)> results = [];
         foreach (NodeConnection victim in victims)
         {
-            (string? error, bool didNothing) = await ClusterScript.RunAsync(options.ScriptPath!, verb, victim.Node);
+            (string? error, bool didNothing) = await NodeControlScript.RunAsync(options.ScriptPath!, verb, victim.Node);
             if (!didNothing)
             {
                 // A failed injection may have taken partial effect, so it is undone too, but without retries.
                 _undo.Push(($"{verb} {victim.Node.Name}", error is not null,
-                    async () => (await ClusterScript.RunAsync(options.ScriptPath!, undo, victim.Node)).Error));
+                    async () => (await NodeControlScript.RunAsync(options.ScriptPath!, undo, victim.Node)).Error));
             }
 
             results.Add((victim.Node.Name, error));
@@ -248,7 +248,7 @@ internal sealed class FaultDriver(CheckRunOptions options, IReadOnlyList<NodeCon
         }
         catch (RaftStoreException refused)
         {
-            return Escaper.Line(refused.Message.TrimEnd('.'));
+            return TerminalEscaper.Line(refused.Message.TrimEnd('.'));
         }
     }
 

@@ -89,7 +89,7 @@ internal sealed class FinalReads(TextWriter log, IReadOnlyList<NodeConnection> n
         if (!_sinceNote.IsRunning || _sinceNote.Elapsed > NoteInterval)
         {
             _sinceNote.Restart();
-            await log.WriteLineAsync($"kvctl: check: {Escaper.Line(what)}");
+            await log.WriteLineAsync($"kvctl: check: {TerminalEscaper.Line(what)}");
         }
     }
 

@@ -10,7 +10,7 @@ internal sealed class LeaseWorker(CheckContext load, int seed, string prefix) : 
     {
         // The TTL is random, so that some leases outlast an election and some do not.
         int ttlMs = Random.Next(1000, 3000);
-        Call grant = await SendAsync(new(CallKind.Grant, HttpMethod.Post, $"/v1/leases", Invariant($$"""{"ttl":"{{ttlMs}}ms"}"""))
+        CoordinationCall grant = await SendAsync(new(CallKind.Grant, HttpMethod.Post, $"/v1/leases", Invariant($$"""{"ttl":"{{ttlMs}}ms"}"""))
         {
             Read = (done, json) => done with { Lease = IdOf(json, "id") },
         }, stop);
@@ -19,7 +19,7 @@ internal sealed class LeaseWorker(CheckContext load, int seed, string prefix) : 
             return;
         }
 
-        List<Call> calls = Begin(grant, ttlMs);
+        List<CoordinationCall> calls = Begin(grant, ttlMs);
         string keys = Invariant($"{prefix}{grant.Lease}/");
         Request attach = Attach(keys, grant.Lease);
         Request revoke = new(CallKind.Release, HttpMethod.Delete, $"/v1/leases/{grant.Lease}") { GoneErrors = ["lease-not-found"] };

@@ -16,7 +16,7 @@ internal sealed class LockWorker(CheckContext load, int seed, string name) : Coo
     {
         // The request names no owner, so each request is a separate acquisition. No two acquisitions may get the same token.
         string body = Invariant($$"""{"ttl":"{{TtlMs}}ms","wait":"{{Random.Next(3) * 250}}ms"}""");
-        Call grant = await SendAsync(new(CallKind.Grant, HttpMethod.Post, $"/v1/locks/{_name}", body)
+        CoordinationCall grant = await SendAsync(new(CallKind.Grant, HttpMethod.Post, $"/v1/locks/{_name}", body)
         {
             Read = (done, json) => done with { Lease = IdOf(json, "lease"), Revision = json.GetProperty("token").GetInt64() },
         }, stop);
@@ -25,7 +25,7 @@ internal sealed class LockWorker(CheckContext load, int seed, string name) : Coo
             return;
         }
 
-        List<Call> calls = Begin(grant, TtlMs);
+        List<CoordinationCall> calls = Begin(grant, TtlMs);
         long token = grant.Revision;
         Request release = new(CallKind.Release, HttpMethod.Delete, $"/v1/locks/{_name}?token={token}") { GoneErrors = ["lock-held", "lock-not-held"] };
         Request write = new(CallKind.Write, HttpMethod.Put, $"/v1/kv/{_name}?prev=true", Invariant($"{token}"))

@@ -19,19 +19,19 @@ internal sealed class MirrorCheck : IDisposable
     private readonly EtcdClient _from;
     private readonly EtcdClient _to;
     private readonly MirroredPrefix _source;
-    private readonly Destination _destination;
+    private readonly MirrorDestination _destination;
     private readonly Random _random;
     private readonly List<string> _errors = [];
     private int _starts;
     private int _comparisons;
 
     /// <param name="nodes">The members of the source.</param>
-    public MirrorCheck(Session session, CheckRunOptions options, IEnumerable<CheckNode> nodes)
+    public MirrorCheck(Session session, CheckRunOptions options, IEnumerable<CheckTargetNode> nodes)
     {
         byte[] prefix = Session.KeyBytes("prefix", options.Prefix);
         _from = SourceOptions.Connect(session, [.. nodes.Select(node => node.Endpoint)], EtcdCredentials.Of(session));
         _to = SourceOptions.Connect(session, options.MirrorTo, EtcdCredentials.Of(session));
-        (_source, _destination, _random) = (new Source(_from, prefix), new Destination(_to, prefix), new Random(options.Seed));
+        (_source, _destination, _random) = (new MirrorSource(_from, prefix), new MirrorDestination(_to, prefix), new Random(options.Seed));
     }
 
     /// <inheritdoc/>
@@ -69,9 +69,9 @@ internal sealed class MirrorCheck : IDisposable
         Task mirroring = MirrorAsync(end.Token);
         try
         {
-            await Cutover.CatchUpAsync(_source, _destination, maxTime, end.Token);
+            await MirrorCutover.CatchUpAsync(_source, _destination, maxTime, end.Token);
             await CompareAsync(end.Token);
-            await Cutover.FenceAsync(_destination, acceptsIncomplete: false, end.Token);
+            await MirrorCutover.FenceAsync(_destination, acceptsIncomplete: false, end.Token);
             if (!keepsKeys)
             {
                 await _destination.DeleteAsync(end.Token);
@@ -107,7 +107,7 @@ internal sealed class MirrorCheck : IDisposable
 
     private async Task CompareAsync(CancellationToken cancellationToken)
     {
-        MirrorComparison result = await Cutover.CompareAsync(_source, _destination, isIdle: false, cancellationToken);
+        MirrorComparison result = await MirrorCutover.CompareAsync(_source, _destination, isIdle: false, cancellationToken);
         _comparisons++;
         result.Examples.ForEach(example => Fail($"at revision {result.Revision}, {example}"));
     }

@@ -16,7 +16,7 @@ internal sealed class NodeConnection : IDisposable
     private readonly Stopwatch _clock;
     private int _inFlight;
 
-    public NodeConnection(CheckNode node, Stopwatch clock, TimeSpan timeout, SslClientAuthenticationOptions? tls = null,
+    public NodeConnection(CheckTargetNode node, Stopwatch clock, TimeSpan timeout, SslClientAuthenticationOptions? tls = null,
         AuthenticationHeaderValue? authorization = null)
     {
         Node = node;
@@ -27,7 +27,7 @@ internal sealed class NodeConnection : IDisposable
         _http.DefaultRequestHeaders.Authorization = authorization;
     }
 
-    public CheckNode Node { get; }
+    public CheckTargetNode Node { get; }
 
     /// <summary>Records the leader that each response names; null to record nothing.</summary>
     public LeaderHistory? Leaders { get; init; }

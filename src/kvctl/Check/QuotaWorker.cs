@@ -14,7 +14,7 @@ internal sealed class QuotaWorker(CheckContext load, int seed, string prefix, in
 
     private long _sequence = (long)number << 32;
 
-    public List<Call> Calls { get; } = [];
+    public List<CoordinationCall> Calls { get; } = [];
 
     /// <summary>The size of the quota: enough for about half of the keys.</summary>
     public static long MaxBytesOf(string prefix) => Keys / 2 * (Encoding.UTF8.GetByteCount(prefix) + (MaxValueBytes / 2));
@@ -23,7 +23,7 @@ internal sealed class QuotaWorker(CheckContext load, int seed, string prefix, in
     {
         Calls.Add(await SendAsync(NextWrite() with { GoneErrors = ["prefix-quota-reached"] }, stop) with { Sequence = _sequence });
         long? reportedBytes = null;
-        Call usage = await SendAsync(new(CallKind.Read, HttpMethod.Get, $"/v1/quotas")
+        CoordinationCall usage = await SendAsync(new(CallKind.Read, HttpMethod.Get, $"/v1/quotas")
         {
             Read = (done, json) =>
             {
@@ -41,11 +41,11 @@ internal sealed class QuotaWorker(CheckContext load, int seed, string prefix, in
         }
     }
 
-    private static QuotaReading ReadingOf(long? reportedBytes, JsonElement items)
+    private static QuotaUsageObservation ReadingOf(long? reportedBytes, JsonElement items)
     {
         (byte[] Key, byte[] Value)[] listed =
             [.. items.EnumerateArray().Select(item => (item.GetProperty("key").GetBytesFromBase64(), item.GetProperty("value").GetBytesFromBase64()))];
-        return new QuotaReading(reportedBytes, listed.Sum(item => item.Key.Length + item.Value.Length),
+        return new QuotaUsageObservation(reportedBytes, listed.Sum(item => item.Key.Length + item.Value.Length),
             [.. listed.Select(item => long.Parse(item.Value, CultureInfo.InvariantCulture))]);
     }
 

@@ -11,8 +11,8 @@ internal sealed class SessionWorker(CheckContext load, int seed, string prefix) 
 
     protected override async Task UseOneAsync(CancellationToken stop)
     {
-        Call grant = await OpenAsync(stop);
-        List<Call> calls = Begin(grant, TtlMs);
+        CoordinationCall grant = await OpenAsync(stop);
+        List<CoordinationCall> calls = Begin(grant, TtlMs);
         string key = Uri.EscapeDataString(Invariant($"{prefix}{grant.Lease}/count"));
         Request read = new(CallKind.Read, HttpMethod.Get, $"/v1/kv?prefix={key}")
         {
@@ -33,14 +33,14 @@ internal sealed class SessionWorker(CheckContext load, int seed, string prefix) 
 
     /// <summary>Opens a session. All attempts share one idempotency key, so a lost response does not leak a session. Any attempt may have opened the session,
     /// so the first send time is recorded.</summary>
-    private async Task<Call> OpenAsync(CancellationToken stop)
+    private async Task<CoordinationCall> OpenAsync(CancellationToken stop)
     {
         Request open = new(CallKind.Grant, HttpMethod.Post, $"/v1/sessions")
         {
             Headers = [("Idempotency-Key", $"check-{Guid.NewGuid():n}")],
             Read = (done, json) => done with { Lease = IdOf(json, "id") },
         };
-        Call grant = await SendAsync(open, stop);
+        CoordinationCall grant = await SendAsync(open, stop);
         while (!grant.IsDone)
         {
             grant = await SendAsync(open, stop) with { SentUs = grant.SentUs };
@@ -49,7 +49,7 @@ internal sealed class SessionWorker(CheckContext load, int seed, string prefix) 
         return grant;
     }
 
-    private async Task<Call> WriteAsync(long session, string key, long sequence, CancellationToken stop)
+    private async Task<CoordinationCall> WriteAsync(long session, string key, long sequence, CancellationToken stop)
     {
         (string, string) once = ("Idempotency-Key", Invariant($"{session}.{sequence}"));
         Request write = new(CallKind.Write, HttpMethod.Put, $"/v1/kv/{key}", Invariant($"{sequence}"))

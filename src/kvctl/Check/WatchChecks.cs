@@ -10,10 +10,10 @@ internal sealed class WatchChecks : IDisposable
     private readonly List<RaftStoreClient> _clients = [];
     private readonly List<(string Where, WatchEventChecker Checker)> _watches;
 
-    public WatchChecks(Session session, string prefix, IEnumerable<CheckNode> nodes)
+    public WatchChecks(Session session, string prefix, IEnumerable<CheckTargetNode> nodes)
     {
         _watches = [("", new WatchEventChecker(session.Client, prefix))];
-        foreach (CheckNode node in nodes.Where(node => node.IsLearner))
+        foreach (CheckTargetNode node in nodes.Where(node => node.IsLearner))
         {
             _clients.Add(session.Connect(options => options.Endpoints = [node.Endpoint]));
             _watches.Add(($"on {node.Name}, ", new WatchEventChecker(_clients[^1], prefix)));

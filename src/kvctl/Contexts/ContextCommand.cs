@@ -77,7 +77,7 @@ internal static class ContextCommand
             }
             else
             {
-                Tables.Print(session.Io, ["name", "in use", "cluster", "endpoints"], file.Names.Select(name => new[]
+                TablePrinter.Print(session.Io, ["name", "in use", "cluster", "endpoints"], file.Names.Select(name => new[]
                 {
                     name,
                     name == file.Current ? "yes" : "",

@@ -86,7 +86,7 @@ internal static class ClusterChecks
         else if (cluster.Zones?.Any(zone => !zone.SurvivesLoss || zone.SurvivesLossNow == false) == true)
         {
             yield return Finding.Warning(summary, cluster.Zones.All(zone => zone.SurvivesLoss) ? "Bring the missing voters back, or replace them."
-                : $"{ZoneTolerance.Advice} See docs/zones.md.");
+                : $"{ZoneFailureTolerance.Advice} See docs/zones.md.");
         }
         else
         {

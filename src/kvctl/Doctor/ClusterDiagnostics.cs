@@ -18,7 +18,7 @@ internal sealed record ClusterDiagnostics(ClusterView View, IReadOnlyList<NodeDi
 
     /// <summary>Queries all members in parallel.</summary>
     /// <exception cref="Client.RaftStoreException">Every node denies access or has an untrusted certificate.</exception>
-    public static async Task<ClusterDiagnostics> GatherAsync(Session session, NodeReader reader, CancellationToken cancellationToken)
+    public static async Task<ClusterDiagnostics> GatherAsync(Session session, NodeDiagnosticsClient reader, CancellationToken cancellationToken)
     {
         ClusterView view = await ClusterView.TakeAsync(session, cancellationToken);
         MemberRow[] reachable = [.. view.Rows.Where(row => row.Status is not null)];
@@ -37,12 +37,12 @@ internal sealed record ClusterDiagnostics(ClusterView View, IReadOnlyList<NodeDi
         return new ClusterDiagnostics(view, nodes, DateTime.UtcNow) { Quotas = quotas?.Quotas ?? [] };
     }
 
-    private static Task<NodeStateHash?[]> ReadHashesAsync(NodeReader reader, Uri node, long[] indexes, CancellationToken cancellationToken) =>
+    private static Task<NodeStateHash?[]> ReadHashesAsync(NodeDiagnosticsClient reader, Uri node, long[] indexes, CancellationToken cancellationToken) =>
         Task.WhenAll(indexes.Select(async index =>
             (await reader.GetAsync(node, $"/v1/status?at={index}", ApiJson.Default.NodeStatus, cancellationToken)).Body?.StateHash));
 
     /// <summary>Estimates a node's clock offset from the round-trip time, as NTP does.</summary>
-    private static async Task<ClockOffset?> ReadClockAsync(NodeReader reader, Uri node, CancellationToken cancellationToken)
+    private static async Task<ClockOffset?> ReadClockAsync(NodeDiagnosticsClient reader, Uri node, CancellationToken cancellationToken)
     {
         ClockOffset? best = null;
         for (int i = 0; i < ClockSamples; i++)
@@ -70,7 +70,7 @@ internal sealed record NodeDiagnostics(string Name, Uri Endpoint, NodeStatus Sta
     /// <summary>The member's clock offset; null if the member does not report its time.</summary>
     public required ClockOffset? Clock { get; init; }
 
-    public required NodeReply<BackupStatus> Backups { get; init; }
+    public required NodeHttpResponse<BackupStatus> Backups { get; init; }
 }
 
 /// <summary>How far a node's clock is ahead of the local clock. The measurement error is at most <paramref name="Uncertainty"/>.</summary>

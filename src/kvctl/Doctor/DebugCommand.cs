@@ -35,7 +35,7 @@ internal static class DebugCommand
             throw new UsageException($"'{path}' exists already; name a new file");
         }
 
-        using NodeReader reader = new(session);
+        using NodeDiagnosticsClient reader = new(session);
         ClusterDiagnostics cluster = await ClusterDiagnostics.GatherAsync(session, reader, cancellationToken);
         if (!cluster.View.HasReachableNode)
         {
@@ -48,13 +48,13 @@ internal static class DebugCommand
             Nodes = [.. cluster.Nodes.Select(Redact)],
             Quotas = [.. cluster.Quotas.Select(quota => quota with { Prefix = "(redacted)" })],
         };
-        Diagnosis diagnosis = new(cluster);
-        BundleFile[][] ofNodes = await Task.WhenAll(cluster.Nodes.Select((node, index) => ReadNodeAsync(reader, node, index + 1, cancellationToken)));
-        BundleFile[] parts =
+        DoctorReport diagnosis = new(cluster);
+        DebugBundleFile[][] ofNodes = await Task.WhenAll(cluster.Nodes.Select((node, index) => ReadNodeAsync(reader, node, index + 1, cancellationToken)));
+        DebugBundleFile[] parts =
         [
-            BundleFile.Text("doctor.txt", diagnosis.ToText(int.MaxValue)),
-            BundleFile.Text("doctor.json", diagnosis.ToJson()),
-            BundleFile.Of("cluster.json", new(cluster.View.Cluster, Status: 0), ApiJson.Default.ClusterStatus),
+            DebugBundleFile.Text("doctor.txt", diagnosis.ToText(int.MaxValue)),
+            DebugBundleFile.Text("doctor.json", diagnosis.ToJson()),
+            DebugBundleFile.Of("cluster.json", new(cluster.View.Cluster, Status: 0), ApiJson.Default.ClusterStatus),
             .. ofNodes.SelectMany(node => node),
         ];
         string[] missing = [.. cluster.View.Rows.Where(row => row.Status is null).Select(row => $"{row.Name ?? row.Address}: no response"),
@@ -65,7 +65,7 @@ internal static class DebugCommand
             json.WriteString("kvctlVersion", typeof(DebugCommand).Assembly.GetName().Version?.ToString(fieldCount: 3));
             Json.WriteTexts(json, "missing", missing);
         });
-        Save(path, parts.Prepend(BundleFile.Text("manifest.json", manifest + "\n")));
+        Save(path, parts.Prepend(DebugBundleFile.Text("manifest.json", manifest + "\n")));
         Array.ForEach(missing, part => session.Note($"missing in the bundle: {part}"));
         session.Print(session.IsJson
             ? Json.Write(json => json.WriteString("file", path)) + "\n"
@@ -83,28 +83,29 @@ internal static class DebugCommand
     }
 
     /// <summary>Removes the series of prefixes' quotas, because their labels are parts of keys.</summary>
-    private static NodeReply<byte[]> WithoutPrefixes(NodeReply<byte[]> metrics) => metrics.Body is null ? metrics : metrics with
+    private static NodeHttpResponse<byte[]> WithoutPrefixes(NodeHttpResponse<byte[]> metrics) => metrics.Body is null ? metrics : metrics with
     {
         Body = Encoding.UTF8.GetBytes(string.Join('\n',
             Encoding.UTF8.GetString(metrics.Body).Split('\n').Where(line => !line.StartsWith("raftstore_prefix_quota_", StringComparison.Ordinal)))),
     };
 
     /// <param name="number">Makes the folder name unique. During a replacement, two members have the same name.</param>
-    private static async Task<BundleFile[]> ReadNodeAsync(NodeReader reader, NodeDiagnostics node, int number, CancellationToken cancellationToken)
+    private static async Task<DebugBundleFile[]> ReadNodeAsync(
+        NodeDiagnosticsClient reader, NodeDiagnostics node, int number, CancellationToken cancellationToken)
     {
         string folder = $"members/{number}-{string.Concat(node.Name.Where(c => char.IsAsciiLetterOrDigit(c) || c is '-' or '_').Take(63))}";
         return
         [
-            BundleFile.Of($"{folder}/status.json", new(node.Status, Status: 200), ApiJson.Default.NodeStatus),
-            BundleFile.Of($"{folder}/backups.json", node.Backups, ApiJson.Default.BackupStatus),
-            BundleFile.Of($"{folder}/events.json", await reader.GetAsync(node.Endpoint, "/v1/events", ApiJson.Default.ClusterEventList, cancellationToken),
+            DebugBundleFile.Of($"{folder}/status.json", new(node.Status, Status: 200), ApiJson.Default.NodeStatus),
+            DebugBundleFile.Of($"{folder}/backups.json", node.Backups, ApiJson.Default.BackupStatus),
+            DebugBundleFile.Of($"{folder}/events.json", await reader.GetAsync(node.Endpoint, "/v1/events", ApiJson.Default.ClusterEventList, cancellationToken),
                 ApiJson.Default.ClusterEventList),
             new($"{folder}/settings.json", await reader.GetAsync(node.Endpoint, "/v1/cluster/settings?consistency=stale", cancellationToken)),
             new($"{folder}/metrics.txt", WithoutPrefixes(await reader.GetAsync(node.Endpoint, "/metrics", cancellationToken))),
         ];
     }
 
-    private static void Save(string path, IEnumerable<BundleFile> parts)
+    private static void Save(string path, IEnumerable<DebugBundleFile> parts)
     {
         bool isCreated = false;
         try
@@ -112,7 +113,7 @@ internal static class DebugCommand
             using FileStream file = new(path, FileMode.CreateNew, FileAccess.Write);
             isCreated = true;
             using TarWriter archive = new(new GZipStream(file, CompressionLevel.Optimal));
-            foreach (BundleFile part in parts.Where(part => part.Reply.Body is not null))
+            foreach (DebugBundleFile part in parts.Where(part => part.Reply.Body is not null))
             {
                 archive.WriteEntry(new PaxTarEntry(TarEntryType.RegularFile, $"raftstore-debug/{part.Name}")
                 {
@@ -134,11 +135,11 @@ internal static class DebugCommand
     }
 
     /// <summary>A file of the bundle, or the reason why it is missing.</summary>
-    private sealed record BundleFile(string Name, NodeReply<byte[]> Reply)
+    private sealed record DebugBundleFile(string Name, NodeHttpResponse<byte[]> Reply)
     {
-        public static BundleFile Text(string name, string text) => new(name, new(Encoding.UTF8.GetBytes(text), Status: 200));
+        public static DebugBundleFile Text(string name, string text) => new(name, new(Encoding.UTF8.GetBytes(text), Status: 200));
 
-        public static BundleFile Of<T>(string name, NodeReply<T> reply, JsonTypeInfo<T> type)
+        public static DebugBundleFile Of<T>(string name, NodeHttpResponse<T> reply, JsonTypeInfo<T> type)
             where T : class => reply.Body is { } body ? Text(name, Json.Line(body, type)) : new(name, new(Body: null, reply.Status));
     }
 }

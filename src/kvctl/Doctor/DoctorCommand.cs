@@ -17,9 +17,9 @@ internal static class DoctorCommand
         };
         command.SetAction(isWrite: false, async (session, cancellationToken) =>
         {
-            using NodeReader reader = new(session);
+            using NodeDiagnosticsClient reader = new(session);
             ClusterDiagnostics cluster = await ClusterDiagnostics.GatherAsync(session, reader, cancellationToken);
-            Diagnosis diagnosis = new(cluster);
+            DoctorReport diagnosis = new(cluster);
             if (!cluster.View.HasReachableNode && !session.IsJson)
             {
                 session.Note("doctor: " + cluster.View.DescribeUnreachable(session));

@@ -22,7 +22,7 @@ internal enum Severity
 /// <param name="Member">The member that the finding is about; null for the whole cluster.</param>
 internal sealed record Finding(Severity Severity, string Message, string? Advice, string? Member = null)
 {
-    /// <summary>The name of the check. <see cref="Diagnosis"/> sets it.</summary>
+    /// <summary>The name of the check. <see cref="DoctorReport"/> sets it.</summary>
     public string Check { get; init; } = "";
 
     /// <summary>A check's summary. It is shown only if the check has no other finding.</summary>

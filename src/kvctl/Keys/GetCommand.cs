@@ -83,7 +83,7 @@ internal static class GetCommand
 
         if (result.Entry is not { } item)
         {
-            session.Note($"no such key{(options.Revision is { } revision ? $" at revision {revision}" : "")}: {Escaper.Line(key)}");
+            session.Note($"no such key{(options.Revision is { } revision ? $" at revision {revision}" : "")}: {TerminalEscaper.Line(key)}");
             return ExitCode.NotFound;
         }
 
@@ -103,7 +103,7 @@ internal static class GetCommand
         }
         else if (session.Io.IsOutputTerminal)
         {
-            session.Print(Escaper.Terminal(item.Value.Span));
+            session.Print(TerminalEscaper.Terminal(item.Value.Span));
             session.Io.Output.Write(NewLine);
         }
         else
@@ -119,7 +119,7 @@ internal static class GetCommand
         string staleness = result.Staleness is { } age
             ? string.Create(CultureInfo.InvariantCulture, $"staleness        at most {age.TotalMilliseconds:0} ms\n") : "";
         return string.Create(CultureInfo.InvariantCulture, $"""
-            key              {Escaper.Line(item.Key.Span)}
+            key              {TerminalEscaper.Line(item.Key.Span)}
             size             {TextFormat.Count(item.Value.Length, "byte")}
             create revision  {item.CreateRevision}
             mod revision     {item.ModRevision}

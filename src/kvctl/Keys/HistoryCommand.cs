@@ -45,7 +45,7 @@ internal static class HistoryCommand
             }
 
             session.Print(step.Item is { } item
-                ? string.Create(CultureInfo.InvariantCulture, $"{item.ModRevision}\t{item.Version}\t{Escaper.Line(item.Value.Span)}\n")
+                ? string.Create(CultureInfo.InvariantCulture, $"{item.ModRevision}\t{item.Version}\t{TerminalEscaper.Line(item.Value.Span)}\n")
                 : string.Create(CultureInfo.InvariantCulture, $"{step.DeletedRevision}\tdeleted\n"));
             if (++count == limit)
             {
@@ -58,7 +58,7 @@ internal static class HistoryCommand
             return ExitCode.Ok;
         }
 
-        session.Note($"no such key: {Escaper.Line(key)}");
+        session.Note($"no such key: {TerminalEscaper.Line(key)}");
         return ExitCode.NotFound;
     }
 

@@ -93,10 +93,10 @@ internal static class ListCommand
             var text = new StringBuilder();
             foreach (StoreEntry item in page.Entries)
             {
-                text.Append(Escaper.Line(item.Key.Span));
+                text.Append(TerminalEscaper.Line(item.Key.Span));
                 if (!options.KeysOnly)
                 {
-                    text.Append('\t').Append(Escaper.Line(item.Value.Span));
+                    text.Append('\t').Append(TerminalEscaper.Line(item.Value.Span));
                 }
 
                 text.Append('\n');

@@ -115,7 +115,7 @@ internal static class PutCommand
             session.Print($"revision {result.Revision}, version {result.Version}\n");
             if (options.WithPrevious)
             {
-                session.Print(result.Previous is { } previous ? $"previous {Escaper.Line(previous.Value.Span)}\n" : "previous (none)\n");
+                session.Print(result.Previous is { } previous ? $"previous {TerminalEscaper.Line(previous.Value.Span)}\n" : "previous (none)\n");
             }
         }
 

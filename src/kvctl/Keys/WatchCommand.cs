@@ -74,8 +74,8 @@ internal static class WatchCommand
         foreach (KeyChange change in update.Changes)
         {
             bool isPut = change.Kind == KeyChangeKind.Put;
-            text.Append(CultureInfo.InvariantCulture, $"{update.Revision}\t{Name(change.Kind)}\t{Escaper.Line(change.Entry.Key.Span)}");
-            text.Append(isPut ? "\t" + Escaper.Line(change.Entry.Value.Span) : "").Append('\n');
+            text.Append(CultureInfo.InvariantCulture, $"{update.Revision}\t{Name(change.Kind)}\t{TerminalEscaper.Line(change.Entry.Key.Span)}");
+            text.Append(isPut ? "\t" + TerminalEscaper.Line(change.Entry.Value.Span) : "").Append('\n');
         }
 
         return text.ToString();

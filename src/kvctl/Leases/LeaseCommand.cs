@@ -106,7 +106,7 @@ internal static class LeaseCommand
             }
             else
             {
-                Tables.Print(session.Io, ["id", "ttl", "remaining"],
+                TablePrinter.Print(session.Io, ["id", "ttl", "remaining"],
                     leases.Select(lease => new[] { Text(lease.Id), Seconds(lease.Ttl), Seconds(lease.Remaining!.Value) }));
             }
 
@@ -128,7 +128,7 @@ internal static class LeaseCommand
             }
 
             session.Print(session.IsJson ? ToJson(lease) : $"ttl {Seconds(lease.Ttl)}, remaining {Seconds(lease.Remaining!.Value)}\n"
-                + string.Concat(lease.Keys!.Select(key => Escaper.Line(key.Span) + "\n")));
+                + string.Concat(lease.Keys!.Select(key => TerminalEscaper.Line(key.Span) + "\n")));
             return ExitCode.Ok;
         });
         return command;

@@ -175,7 +175,8 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
         if (others.Count > 0 && !deletesOthers)
         {
             throw new UsageException(
-                $"{target.Name} has {TextFormat.Count(others.Count, "key")} that {source.Name} does not have, such as '{Escaper.Line(others[0].Key.Span)}'. "
+                $"{target.Name} has {TextFormat.Count(others.Count, "key")} that {source.Name} does not have, "
+                + $"such as '{TerminalEscaper.Line(others[0].Key.Span)}'. "
                 + "Import into an empty cluster, or add --delete to delete such keys");
         }
 
@@ -238,7 +239,8 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
         }
         catch (EtcdException e) when (e.Code == StatusCode.InvalidArgument && batch is [{ RequestPut: { } tooLarge }])
         {
-            throw new EtcdException($"the value of '{Escaper.Line(tooLarge.Key.Span)}' has {tooLarge.Value.Length} bytes, more than the cluster allows. "
+            throw new EtcdException(
+                $"the value of '{TerminalEscaper.Line(tooLarge.Key.Span)}' has {tooLarge.Value.Length} bytes, more than the cluster allows. "
                 + "Raise the limit with kvctl settings set valueBytesMax=16MiB, and run the same command again", e.Code);
         }
 

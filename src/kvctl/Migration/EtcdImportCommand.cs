@@ -95,7 +95,7 @@ internal static class EtcdImportCommand
         {
             string how = pair.Left is null ? "only the cluster has it" : pair.Right is null ? "only etcd has it"
                 : pair.Left.Lease != pair.Right.Lease ? "its lease differs" : "its value differs";
-            session.Note($"'{Escaper.Line(pair.Key.Span)}': {how}");
+            session.Note($"'{TerminalEscaper.Line(pair.Key.Span)}': {how}");
         }
 
         if (isWrittenTo)

@@ -7,7 +7,7 @@ namespace RaftStore.Kvctl.Migration;
 /// <param name="Bytes">The size of the events; see <see cref="SizeOf"/>.</param>
 /// <param name="IsIncomplete">True if changes up to this revision are missing. If the revision was too large to keep, only its first event is left. If there
 /// is no event, the store no longer has the changes, and the watch has ended.</param>
-internal sealed record WatchedRevision(long Number, List<Event> Events, long Bytes = 0, bool IsIncomplete = false)
+internal sealed record RevisionEventBatch(long Number, List<Event> Events, long Bytes = 0, bool IsIncomplete = false)
 {
     /// <summary>An operation's maximum overhead besides its key and value, in a log entry or in a result.</summary>
     private const int OperationBytes = 32;
@@ -38,20 +38,20 @@ internal sealed class RevisionAssembler(long after, long maxBytes = long.MaxValu
     }
 
     /// <summary>Adds a response, and returns the revisions that are now complete.</summary>
-    public List<WatchedRevision> Add(WatchResponse response)
+    public List<RevisionEventBatch> Add(WatchResponse response)
     {
         if (response.CompactRevision > 0)
         {
-            return [new WatchedRevision(response.CompactRevision, [], IsIncomplete: true)];
+            return [new RevisionEventBatch(response.CompactRevision, [], IsIncomplete: true)];
         }
 
-        List<WatchedRevision> complete = [];
+        List<RevisionEventBatch> complete = [];
         if (response.Events is not [_, ..] events)
         {
             // A progress notification guarantees that all events up to its revision were sent. The response to a create request does not.
             if (!response.Created && _number == 0 && response.Header?.Revision > Revision)
             {
-                complete.Add(new WatchedRevision(Revision = response.Header.Revision, []));
+                complete.Add(new RevisionEventBatch(Revision = response.Header.Revision, []));
             }
 
             return complete;
@@ -65,7 +65,7 @@ internal sealed class RevisionAssembler(long after, long maxBytes = long.MaxValu
                 _number = change.Kv.ModRevision;
             }
 
-            if (skips?.Invoke(change.Kv.Key) != true && ((_bytes += WatchedRevision.SizeOf(change.Kv)) <= maxBytes || _events.Count == 0))
+            if (skips?.Invoke(change.Kv.Key) != true && ((_bytes += RevisionEventBatch.SizeOf(change.Kv)) <= maxBytes || _events.Count == 0))
             {
                 _events.Add(change);
             }
@@ -79,13 +79,13 @@ internal sealed class RevisionAssembler(long after, long maxBytes = long.MaxValu
         return complete;
     }
 
-    private void End(List<WatchedRevision> complete)
+    private void End(List<RevisionEventBatch> complete)
     {
         if (_number != 0)
         {
             complete.Add(_bytes <= maxBytes
-                ? new WatchedRevision(_number, _events, _bytes)
-                : new WatchedRevision(_number, [_events[0]], WatchedRevision.SizeOf(_events[0].Kv!), IsIncomplete: true));
+                ? new RevisionEventBatch(_number, _events, _bytes)
+                : new RevisionEventBatch(_number, [_events[0]], RevisionEventBatch.SizeOf(_events[0].Kv!), IsIncomplete: true));
             Revision = _number;
             Restart();
         }

@@ -9,7 +9,7 @@ internal interface IRevisionFeed : IAsyncDisposable
 {
     /// <summary>The next revision; null if none has arrived.</summary>
     /// <exception cref="EtcdException">The watch has failed, and no received revisions are left.</exception>
-    WatchedRevision? Peek();
+    RevisionEventBatch? Peek();
 
     /// <summary>Removes the revision that <see cref="Peek"/> returned.</summary>
     void Pop();
@@ -33,7 +33,7 @@ internal sealed class RevisionFeed : IRevisionFeed
     /// <summary>How often the feed asks for progress while it is behind an expected revision.</summary>
     private static readonly TimeSpan ProgressPeriod = TimeSpan.FromMilliseconds(200);
 
-    private readonly Channel<WatchedRevision> _revisions = Channel.CreateUnbounded<WatchedRevision>();
+    private readonly Channel<RevisionEventBatch> _revisions = Channel.CreateUnbounded<RevisionEventBatch>();
     private readonly CancellationTokenSource _end = new();
     private readonly SemaphoreSlim _popped = new(0);
     private readonly EtcdClient _store;
@@ -55,16 +55,16 @@ internal sealed class RevisionFeed : IRevisionFeed
     private bool IsFull => Volatile.Read(ref _queuedBytes) > MaxQueuedBytes;
 
     /// <inheritdoc/>
-    public WatchedRevision? Peek()
+    public RevisionEventBatch? Peek()
     {
         EtcdException? failure = _failure;
-        return _revisions.Reader.TryPeek(out WatchedRevision? next) || failure is null ? next : throw failure;
+        return _revisions.Reader.TryPeek(out RevisionEventBatch? next) || failure is null ? next : throw failure;
     }
 
     /// <inheritdoc/>
     public void Pop()
     {
-        if (_revisions.Reader.TryRead(out WatchedRevision? taken))
+        if (_revisions.Reader.TryRead(out RevisionEventBatch? taken))
         {
             Interlocked.Add(ref _queuedBytes, -RevisionBytes - taken.Bytes);
         }
@@ -156,7 +156,7 @@ internal sealed class RevisionFeed : IRevisionFeed
                 $"{_store.Name} ended the watch: {reason}", Is(StatusCode.PermissionDenied) ? StatusCode.PermissionDenied : StatusCode.Cancelled);
         }
 
-        foreach (WatchedRevision revision in _assembler.Add(response))
+        foreach (RevisionEventBatch revision in _assembler.Add(response))
         {
             Interlocked.Add(ref _queuedBytes, RevisionBytes + revision.Bytes);
             await _revisions.Writer.WriteAsync(revision, _end.Token);

@@ -19,7 +19,7 @@ internal sealed record KeyDiff(List<RequestOp> Changes, byte[]? Rest)
         {
             if (pair.Left is null && run is not null && PrecedesCheckpoints(run.Key) == PrecedesCheckpoints(pair.Key))
             {
-                bytes += run.RangeEnd.IsEmpty ? 3 * WatchedRevision.SizeOf(new KeyValue { Key = pair.Key }) : 0;
+                bytes += run.RangeEnd.IsEmpty ? 3 * RevisionEventBatch.SizeOf(new KeyValue { Key = pair.Key }) : 0;
                 run = run with { RangeEnd = EtcdKeyRange.Successor(pair.Key) };
                 changes[^1] = new RequestOp { RequestDeleteRange = run };
                 continue;
@@ -31,7 +31,7 @@ internal sealed record KeyDiff(List<RequestOp> Changes, byte[]? Rest)
                 continue;
             }
 
-            if ((bytes += WatchedRevision.SizeOf(pair.Left ?? new KeyValue { Key = pair.Key })) > maxBytes && changes.Count > 0)
+            if ((bytes += RevisionEventBatch.SizeOf(pair.Left ?? new KeyValue { Key = pair.Key })) > maxBytes && changes.Count > 0)
             {
                 return new KeyDiff(changes, pair.Key.ToArray());
             }

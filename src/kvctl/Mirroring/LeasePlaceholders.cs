@@ -10,7 +10,7 @@ namespace RaftStore.Kvctl.Mirroring;
 /// is down. So the key gets a placeholder that never expires. The lease id records the original TTL, which starts to count down at promotion.</summary>
 /// <remarks>The source's lease ids cannot be reused, because they could collide with the destination's. The id of a placeholder has bit 62 set, then 28 bits of
 /// a hash of the prefix, then 34 bits of the TTL in seconds.</remarks>
-internal sealed class LeasePlaceholders(Destination destination, IEnumerable<long> ttls)
+internal sealed class LeasePlaceholders(MirrorDestination destination, IEnumerable<long> ttls)
 {
     /// <summary>A placeholder's own time to live in seconds: 282 years, a little less than the maximum.</summary>
     private const long Forever = 8_900_000_000;
@@ -118,7 +118,7 @@ internal sealed class LeasePlaceholders(Destination destination, IEnumerable<lon
                 Success = [new RequestOp { RequestPut = new PutRequest { Key = item.Key, Lease = lease, IgnoreValue = true } }],
             },
         })];
-        return TryAsync(destination.Store.CallAsync(EtcdMethods.Txn, new TxnRequest { Success = Destination.Nest(moves) }, cancellationToken));
+        return TryAsync(destination.Store.CallAsync(EtcdMethods.Txn, new TxnRequest { Success = MirrorDestination.Nest(moves) }, cancellationToken));
     }
 
     private async Task<long> GrantAsync(long ttl, CancellationToken cancellationToken)

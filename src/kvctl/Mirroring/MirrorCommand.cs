@@ -24,7 +24,7 @@ internal sealed class MirrorCommand
         Recursive = true,
     };
 
-    private delegate Task<int> Handler(Session session, MirroredPrefix? source, Destination destination, CancellationToken cancellationToken);
+    private delegate Task<int> Handler(Session session, MirroredPrefix? source, MirrorDestination destination, CancellationToken cancellationToken);
 
     private static long NowMs => TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
 
@@ -116,10 +116,10 @@ internal sealed class MirrorCommand
             TimeSpan? limit = session.Parsed.GetValue(maxLag) is { } lag ? Durations.Parse(maxLag.Name, lag) : null;
             if (session.Parsed.GetValue(wait) is { } time)
             {
-                await Cutover.CatchUpAsync(Require(source), destination, Durations.Parse(wait.Name, time), cancellationToken);
+                await MirrorCutover.CatchUpAsync(Require(source), destination, Durations.Parse(wait.Name, time), cancellationToken);
             }
 
-            Checkpoint checkpoint = (await Cutover.RequireAsync(destination, cancellationToken)).Checkpoint;
+            MirrorCheckpoint checkpoint = (await MirrorCutover.RequireAsync(destination, cancellationToken)).Checkpoint;
             try
             {
                 if (source is not null && !checkpoint.IsPromoted)
@@ -132,7 +132,7 @@ internal sealed class MirrorCommand
             catch (EtcdException e) when (PrefixMirror.IsTransient(e))
             {
                 session.Note($"mirror status: {e.Message}");
-                checkpoint = (await Cutover.RequireAsync(destination, cancellationToken)).Checkpoint;
+                checkpoint = (await MirrorCutover.RequireAsync(destination, cancellationToken)).Checkpoint;
             }
 
             MirrorStatus status = new(destination.Prefix, checkpoint, NowMs);
@@ -146,7 +146,7 @@ internal sealed class MirrorCommand
             + "if keys differ."),
         async (session, source, destination, cancellationToken) =>
         {
-            MirrorComparison result = await Cutover.CompareAsync(Require(source), destination, isIdle: false, cancellationToken);
+            MirrorComparison result = await MirrorCutover.CompareAsync(Require(source), destination, isIdle: false, cancellationToken);
             result.Examples.ForEach(session.Note);
             session.Print(session.IsJson
                 ? Json.Write(json =>
@@ -178,11 +178,11 @@ internal sealed class MirrorCommand
         { wait, force, keep };
         return Handle(command, async (session, source, destination, cancellationToken) =>
         {
-            Checkpoint checkpoint = (await Cutover.RequireAsync(destination, cancellationToken)).Checkpoint;
+            MirrorCheckpoint checkpoint = (await MirrorCutover.RequireAsync(destination, cancellationToken)).Checkpoint;
             if (source is not null && !checkpoint.IsPromoted)
             {
                 TimeSpan timeout = Durations.Parse(wait.Name, session.Parsed.GetValue(wait)!);
-                if (await Cutover.CompareIdleAsync(source, destination, timeout, cancellationToken) is { Different: > 0 and var different } result)
+                if (await MirrorCutover.CompareIdleAsync(source, destination, timeout, cancellationToken) is { Different: > 0 and var different } result)
                 {
                     result.Examples.ForEach(session.Note);
                     throw new MirrorException($"nothing was promoted: the clusters differ in {TextFormat.Count(different, "key")}", ExitCode.CheckFailed);
@@ -192,7 +192,7 @@ internal sealed class MirrorCommand
             if (checkpoint.State != MirrorState.Promoted)
             {
                 bool isIncomplete = checkpoint.State is MirrorState.Reset or MirrorState.Copying;
-                checkpoint = await Cutover.FenceAsync(destination, session.Parsed.GetValue(force), cancellationToken);
+                checkpoint = await MirrorCutover.FenceAsync(destination, session.Parsed.GetValue(force), cancellationToken);
                 if (source is null)
                 {
                     session.Note(isIncomplete ? "the copy was incomplete, so any key may be missing or outdated"
@@ -207,8 +207,8 @@ internal sealed class MirrorCommand
         });
     }
 
-    private static async Task<Checkpoint> FinishPromotionAsync(
-        Session session, Destination destination, Checkpoint fenced, bool keepsRevision, CancellationToken cancellationToken)
+    private static async Task<MirrorCheckpoint> FinishPromotionAsync(
+        Session session, MirrorDestination destination, MirrorCheckpoint fenced, bool keepsRevision, CancellationToken cancellationToken)
     {
         try
         {
@@ -241,13 +241,13 @@ internal sealed class MirrorCommand
             + "source lacks. Use it for a destination that has keys already, has diverged, or was promoted. It stops a running mirror."),
         async (session, _, destination, cancellationToken) =>
         {
-            Checkpoint reset = await destination.UpdateAsync(
-                (current, _) => Checkpoint.None with { ModRevision = current.ModRevision, Ttls = current.Ttls }, cancellationToken);
+            MirrorCheckpoint reset = await destination.UpdateAsync(
+                (current, _) => MirrorCheckpoint.None with { ModRevision = current.ModRevision, Ttls = current.Ttls }, cancellationToken);
             RangeRequest keys = destination.Range.ToRequest(keysOnly: true);
             if (await destination.ListAsync(keys, cancellationToken).FirstOrDefaultAsync(cancellationToken) is { } item)
             {
                 session.Note($"the next mirror replaces or deletes all keys with this prefix in {destination.Store.Name}, such as "
-                    + $"'{Escaper.Line(item.Key.Span)}'. To undo the reset, run kvctl mirror promote --force --keep-revision");
+                    + $"'{TerminalEscaper.Line(item.Key.Span)}'. To undo the reset, run kvctl mirror promote --force --keep-revision");
             }
 
             Print(session, new MirrorStatus(destination.Prefix, reset, NowMs));
@@ -268,10 +268,10 @@ internal sealed class MirrorCommand
 
             using EtcdClient? source = _source.Connect(session);
             using EtcdClient target = SourceOptions.ConnectDestination(session);
-            Destination destination = new(target, prefix);
+            MirrorDestination destination = new(target, prefix);
             try
             {
-                return await handler(session, source is null ? null : new Source(source, prefix), destination, cancellationToken);
+                return await handler(session, source is null ? null : new MirrorSource(source, prefix), destination, cancellationToken);
             }
             catch (Exception e) when (e is MirrorException or EtcdException)
             {

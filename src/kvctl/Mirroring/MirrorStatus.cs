@@ -6,7 +6,7 @@ namespace RaftStore.Kvctl.Mirroring;
 
 /// <summary>A mirror's state and lag at one time, as text, JSON or Prometheus metrics.</summary>
 /// <param name="NowMs">The time, in Unix milliseconds.</param>
-internal sealed record MirrorStatus(byte[] Prefix, Checkpoint Checkpoint, long NowMs)
+internal sealed record MirrorStatus(byte[] Prefix, MirrorCheckpoint Checkpoint, long NowMs)
 {
     /// <summary>The source's revision counts as unknown if the last probe is older than this. The mirror probes every second.</summary>
     private const long MaxProbeAgeMs = 5000;
@@ -33,7 +33,7 @@ internal sealed record MirrorStatus(byte[] Prefix, Checkpoint Checkpoint, long N
     /// <summary>Checks that the source is the cluster named in the checkpoint, and that its revision has not gone back.</summary>
     /// <param name="source">The header of a linearizable read that began after the mirror reached the checkpoint's revision.</param>
     /// <exception cref="MirrorException">The source is a different cluster, or has lost writes.</exception>
-    public static void CheckSource(Checkpoint checkpoint, ResponseHeader source)
+    public static void CheckSource(MirrorCheckpoint checkpoint, ResponseHeader source)
     {
         if (checkpoint.Source is { } id && id != $"{source.ClusterId:x16}")
         {

@@ -28,10 +28,10 @@ internal abstract class MirroredPrefix(IEtcdClient store, byte[] prefix)
 }
 
 /// <summary>The source of a mirror. It is only read.</summary>
-internal sealed class Source(IEtcdClient store, byte[] prefix) : MirroredPrefix(store, prefix);
+internal sealed class MirrorSource(IEtcdClient store, byte[] prefix) : MirroredPrefix(store, prefix);
 
 /// <summary>The destination of a mirror: the prefix and its checkpoint.</summary>
-internal sealed class Destination(IEtcdClient store, byte[] prefix) : MirroredPrefix(store, prefix)
+internal sealed class MirrorDestination(IEtcdClient store, byte[] prefix) : MirroredPrefix(store, prefix)
 {
     /// <summary>The maximum number of operations in one transaction. A transaction and its ancestors may have 128 in total. So a fan-out of 16 allows seven
     /// levels of nesting, or 268 million operations.</summary>
@@ -43,24 +43,24 @@ internal sealed class Destination(IEtcdClient store, byte[] prefix) : MirroredPr
     private readonly byte[] _key = [.. MirrorKeys.Prefix, .. prefix];
 
     /// <summary>The checkpoint's key, for messages.</summary>
-    public string CheckpointKey => Escaper.Line(_key);
+    public string CheckpointKey => TerminalEscaper.Line(_key);
 
     /// <summary>Packs operations into nested transactions, which the store applies in one revision. No key may be changed twice.</summary>
     public static List<RequestOp> Nest(List<RequestOp> operations) => operations.Count <= FanOut
         ? operations : Nest([.. operations.Chunk(FanOut).Select(some => new RequestOp { RequestTxn = new TxnRequest { Success = [.. some] } })]);
 
-    /// <summary>Reads the checkpoint; <see cref="Checkpoint.None"/> if there is none.</summary>
+    /// <summary>Reads the checkpoint; <see cref="MirrorCheckpoint.None"/> if there is none.</summary>
     /// <param name="revision">The destination's revision to read at; 0 for the current one.</param>
     /// <exception cref="MirrorException">The checkpoint cannot be decoded.</exception>
-    public async Task<(Checkpoint Checkpoint, ResponseHeader Header)> ReadAsync(long revision, CancellationToken cancellationToken)
+    public async Task<(MirrorCheckpoint Checkpoint, ResponseHeader Header)> ReadAsync(long revision, CancellationToken cancellationToken)
     {
         RangeResponse read = await Store.CallAsync(EtcdMethods.Range, new RangeRequest { Key = _key, Revision = revision }, cancellationToken);
         if (read.Kvs is not [var stored])
         {
-            return (Checkpoint.None, read.Header!);
+            return (MirrorCheckpoint.None, read.Header!);
         }
 
-        Checkpoint checkpoint = Checkpoint.Parse(stored.Value.Span)
+        MirrorCheckpoint checkpoint = MirrorCheckpoint.Parse(stored.Value.Span)
             ?? throw new MirrorException($"this kvctl cannot read the checkpoint '{CheckpointKey}'. Use the version that wrote it, or delete that key");
         return (checkpoint with { ModRevision = stored.ModRevision }, read.Header!);
     }
@@ -71,7 +71,7 @@ internal sealed class Destination(IEtcdClient store, byte[] prefix) : MirroredPr
     /// <returns>The new checkpoint.</returns>
     /// <exception cref="EtcdException">With <see cref="StatusCode.Aborted"/> if the checkpoint was replaced, possibly by an earlier attempt of this call.
     /// </exception>
-    public async Task<Checkpoint> CommitAsync(Checkpoint next, List<RequestOp> changes, CancellationToken cancellationToken)
+    public async Task<MirrorCheckpoint> CommitAsync(MirrorCheckpoint next, List<RequestOp> changes, CancellationToken cancellationToken)
     {
         TxnRequest request = new()
         {
@@ -96,11 +96,11 @@ internal sealed class Destination(IEtcdClient store, byte[] prefix) : MirroredPr
     /// <summary>Updates the checkpoint, and retries if a running mirror writes it first.</summary>
     /// <param name="change">Computes the new checkpoint from the current checkpoint and the destination's revision. Must be idempotent.</param>
     /// <exception cref="MirrorException">Every attempt conflicted with a write by a mirror.</exception>
-    public async Task<Checkpoint> UpdateAsync(Func<Checkpoint, long, Checkpoint> change, CancellationToken cancellationToken)
+    public async Task<MirrorCheckpoint> UpdateAsync(Func<MirrorCheckpoint, long, MirrorCheckpoint> change, CancellationToken cancellationToken)
     {
         for (int attempt = 0; attempt < MaxAttempts; attempt++)
         {
-            (Checkpoint current, ResponseHeader header) = await ReadAsync(revision: 0, cancellationToken);
+            (MirrorCheckpoint current, ResponseHeader header) = await ReadAsync(revision: 0, cancellationToken);
             try
             {
                 return await CommitAsync(change(current, header.Revision), [], cancellationToken);

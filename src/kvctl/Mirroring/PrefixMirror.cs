@@ -26,7 +26,7 @@ internal sealed record MirrorOptions(string Owner, bool AllowsSplit)
 /// <summary>Continuously replicates a prefix to another cluster (ADR 36). Invariant: the keys before the checkpoint's cursor equal the source's keys at the
 /// checkpoint's revision. If there is no cursor, the invariant covers the whole prefix.</summary>
 /// <remarks>After any error, the mirror discards its in-memory state and resumes from the stored checkpoint, as it does after a crash.</remarks>
-internal sealed class PrefixMirror(MirroredPrefix source, Destination destination, MirrorOptions options) : IAsyncDisposable
+internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination destination, MirrorOptions options) : IAsyncDisposable
 {
     /// <summary>The advice in error messages about diverged clusters.</summary>
     public const string ChooseASide =
@@ -42,11 +42,12 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
 
     private static readonly TimeSpan IdleWait = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>The pause after an error. It gives <see cref="Destination.UpdateAsync"/> time to write the checkpoint, even from another region.</summary>
+    /// <summary>The pause after an error. It gives <see cref="MirrorDestination.UpdateAsync"/> time to write the checkpoint, even from another
+    /// region.</summary>
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
 
     private readonly KeyPager _pager = new(source.Store);
-    private readonly Queue<Probe> _probes = [];
+    private readonly Queue<SourceRevisionSample> _probes = [];
 
     /// <summary>The destination revisions that this process wrote and that <see cref="AuditAsync"/> has not checked yet.</summary>
     private readonly Queue<long> _written = [];
@@ -54,9 +55,9 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
     private LeasePlaceholders _leases = new(destination, []);
     private IRevisionFeed? _changes;
     private IRevisionFeed? _audit;
-    private Task<Probe>? _probing;
-    private volatile Probe _probe = new(0, 0);
-    private volatile Checkpoint _checkpoint = Checkpoint.None;
+    private Task<SourceRevisionSample>? _probing;
+    private volatile SourceRevisionSample _probe = new(0, 0);
+    private volatile MirrorCheckpoint _checkpoint = MirrorCheckpoint.None;
     private bool _isOwner;
 
     /// <summary>The last source revision processed. It is ahead of the checkpoint if the revisions in between changed no copied key.</summary>
@@ -64,7 +65,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
     private long _auditedRevision;
 
     /// <summary>The stored checkpoint, with the latest probe of the source. Thread-safe.</summary>
-    public Checkpoint Status => (_checkpoint, _probe) is var (stored, probe) && probe.AtMs > stored.ProbedAtMs
+    public MirrorCheckpoint Status => (_checkpoint, _probe) is var (stored, probe) && probe.AtMs > stored.ProbedAtMs
         ? stored with { SourceRevision = probe.Revision, ProbedAtMs = probe.AtMs } : stored;
 
     /// <summary>True if this mirror no longer owns the checkpoint, because of another mirror, a promotion or a reset.</summary>
@@ -119,7 +120,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
                 long startMs = NowMs;
                 if (_changes is not null && startMs - _probe.AtMs > 2 * ProbePeriodMs)
                 {
-                    _probe = new Probe((await source.ProbeAsync(cancellationToken)).Revision, startMs);
+                    _probe = new SourceRevisionSample((await source.ProbeAsync(cancellationToken)).Revision, startMs);
                 }
             }
             catch (EtcdException)
@@ -163,7 +164,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
     /// <summary>Reads the checkpoint, makes this mirror its owner, and starts the watches.</summary>
     private async Task LoadAsync(CancellationToken cancellationToken)
     {
-        (Checkpoint stored, ResponseHeader here) = await destination.ReadAsync(revision: 0, cancellationToken);
+        (MirrorCheckpoint stored, ResponseHeader here) = await destination.ReadAsync(revision: 0, cancellationToken);
         _checkpoint = stored;
         CheckOwnership(stored);
         long startMs = NowMs;
@@ -176,11 +177,11 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
         if (!mayOverwrite && await destination.ListAsync(newer, cancellationToken).FirstOrDefaultAsync(cancellationToken) is { } foreign)
         {
             throw stored.ModRevision != 0 ? await StopAtAsync(foreign, cancellationToken) : new MirrorException(
-                $"{destination.Store.Name} already has keys with this prefix, such as '{Escaper.Line(foreign.Key.Span)}'. "
+                $"{destination.Store.Name} already has keys with this prefix, such as '{TerminalEscaper.Line(foreign.Key.Span)}'. "
                 + "To replace them with the source's, run kvctl mirror reset first", ExitCode.Usage);
         }
 
-        Record(new Probe(there.Revision, startMs));
+        Record(new SourceRevisionSample(there.Revision, startMs));
         if (stored.Owner != options.Owner)
         {
             _checkpoint = await destination.UpdateAsync(Claim, cancellationToken);
@@ -192,7 +193,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
         _changes = source.Watch(after: _revision, options.MaxTransactionBytes);
         _changes.Expect(there.Revision);
 
-        Checkpoint Claim(Checkpoint current, long revision)
+        MirrorCheckpoint Claim(MirrorCheckpoint current, long revision)
         {
             CheckOwnership(current);
             CheckSource(current, there with { Revision = long.MaxValue }, here);
@@ -207,7 +208,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
         }
     }
 
-    private void CheckOwnership(Checkpoint stored)
+    private void CheckOwnership(MirrorCheckpoint stored)
     {
         if (stored.IsPromoted)
         {
@@ -228,7 +229,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
         }
     }
 
-    private void CheckSource(Checkpoint stored, ResponseHeader there, ResponseHeader here)
+    private void CheckSource(MirrorCheckpoint stored, ResponseHeader there, ResponseHeader here)
     {
         if (there.ClusterId == here.ClusterId)
         {
@@ -272,7 +273,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
             return true;
         }
 
-        if (_probes.TryPeek(out Probe? reached) && reached.Revision <= _revision)
+        if (_probes.TryPeek(out SourceRevisionSample? reached) && reached.Revision <= _revision)
         {
             await CommitAsync(_checkpoint with { Revision = _revision }, [], cancellationToken);
         }
@@ -303,7 +304,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
         return (batch, last, IsFull: false);
 
         // If the watch has failed, first apply the revisions that it delivered. The next step reports the failure.
-        WatchedRevision? PeekUnlessFailed()
+        RevisionEventBatch? PeekUnlessFailed()
         {
             try
             {
@@ -347,7 +348,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
         byte[]? end = page.More ? EtcdKeyRange.Successor(items[^1].Key) : null;
         range = end is null ? range : range with { End = end };
         KeyDiff diff = await DiffAsync(new[] { items }.ToAsyncEnumerable(), _revision, range, options.BatchBytes, cancellationToken);
-        Checkpoint next = (diff.Rest ?? end) is { } rest
+        MirrorCheckpoint next = (diff.Rest ?? end) is { } rest
             ? _checkpoint with { Cursor = rest, KeysLeft = page.Count - items.Count(item => item.Key.Span.SequenceCompareTo(rest) < 0) }
             : _checkpoint with { Cursor = null, KeysLeft = null, State = MirrorState.Following };
         if (await TryCommitAsync(next with { Revision = _revision }, diff.Changes, cancellationToken) is { } refusal)
@@ -401,7 +402,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
         }
     }
 
-    private Checkpoint StartCopy(Checkpoint checkpoint) => checkpoint with { State = MirrorState.Copying, Cursor = source.Range.Key.ToArray() };
+    private MirrorCheckpoint StartCopy(MirrorCheckpoint checkpoint) => checkpoint with { State = MirrorState.Copying, Cursor = source.Range.Key.ToArray() };
 
     /// <summary>Compares a range of the destination with the source's pages, which were read at one revision.</summary>
     /// <exception cref="MirrorException">The copy is complete, but a key differs although it has not changed in the source.</exception>
@@ -438,7 +439,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
 
     /// <returns>The reason if the transaction exceeds a limit of the destination; otherwise null.</returns>
     /// <exception cref="MirrorException">A single key or value exceeds the destination's limit.</exception>
-    private async Task<string?> TryCommitAsync(Checkpoint next, List<RequestOp> changes, CancellationToken cancellationToken)
+    private async Task<string?> TryCommitAsync(MirrorCheckpoint next, List<RequestOp> changes, CancellationToken cancellationToken)
     {
         try
         {
@@ -456,10 +457,10 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
         }
     }
 
-    private async Task CommitAsync(Checkpoint next, List<RequestOp> changes, CancellationToken cancellationToken)
+    private async Task CommitAsync(MirrorCheckpoint next, List<RequestOp> changes, CancellationToken cancellationToken)
     {
-        Probe latest = _probe;
-        Probe? reached = _probes.LastOrDefault(probe => probe.Revision <= next.Revision);
+        SourceRevisionSample latest = _probe;
+        SourceRevisionSample? reached = _probes.LastOrDefault(probe => probe.Revision <= next.Revision);
         next = next with
         {
             SyncedAtMs = next.State == MirrorState.Following && reached is not null ? reached.AtMs : next.SyncedAtMs,
@@ -472,7 +473,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
         _revision = next.Revision;
         _written.Enqueue(_checkpoint.ModRevision);
         _audit!.Expect(_checkpoint.ModRevision);
-        while (_probes.TryPeek(out Probe? probe) && probe.Revision <= _revision)
+        while (_probes.TryPeek(out SourceRevisionSample? probe) && probe.Revision <= _revision)
         {
             _probes.Dequeue();
         }
@@ -496,15 +497,15 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
             changes.Expect(_probe.Revision);
         }
 
-        async Task<Probe> ReadAsync(Checkpoint reached, long startMs)
+        async Task<SourceRevisionSample> ReadAsync(MirrorCheckpoint reached, long startMs)
         {
             ResponseHeader header = await source.ProbeAsync(cancellationToken);
             MirrorStatus.CheckSource(reached, header);
-            return new Probe(header.Revision, startMs);
+            return new SourceRevisionSample(header.Revision, startMs);
         }
     }
 
-    private void Record(Probe probe)
+    private void Record(SourceRevisionSample probe)
     {
         _probe = probe;
         if (_probes.Count < MaxProbes)
@@ -555,11 +556,11 @@ internal sealed class PrefixMirror(MirroredPrefix source, Destination destinatio
 
     private async Task<MirrorException> StopAtAsync(ReadOnlyMemory<byte> key, string detail, CancellationToken cancellationToken)
     {
-        string write = $"somebody else changed '{Escaper.Line(key.Span)}' in the destination, {detail}";
+        string write = $"somebody else changed '{TerminalEscaper.Line(key.Span)}' in the destination, {detail}";
         _checkpoint = await destination.CommitAsync(_checkpoint with { ForeignWrite = write }, [], cancellationToken);
         return new MirrorException($"{write}. {ChooseASide}");
     }
 
     /// <summary>The result of reading the source's revision, and the time when the read began.</summary>
-    private sealed record Probe(long Revision, long AtMs);
+    private sealed record SourceRevisionSample(long Revision, long AtMs);
 }

@@ -44,7 +44,7 @@ internal static class RequestErrors
         }
         else
         {
-            io.Say($"kvctl: {command}: {OutcomeOf(command, failure)}{Escaper.Line(ReasonOf(failure))}{Advice(failure)}");
+            io.Say($"kvctl: {command}: {OutcomeOf(command, failure)}{TerminalEscaper.Line(ReasonOf(failure))}{Advice(failure)}");
         }
 
         return CodeOf(failure);

@@ -130,7 +130,7 @@ internal sealed class Session : IDisposable
         : Encoding.UTF8.GetBytes(text);
 
     /// <summary>Writes text or JSON to standard output. Escapes control characters in text.</summary>
-    public void Print(string text) => Io.Output.Write(Encoding.UTF8.GetBytes(IsJson ? text : Escaper.Terminal(text)));
+    public void Print(string text) => Io.Output.Write(Encoding.UTF8.GetBytes(IsJson ? text : TerminalEscaper.Terminal(text)));
 
     /// <summary>Writes one line to standard error, with control characters escaped.</summary>
     public void Note(string line) => Io.Note(line);

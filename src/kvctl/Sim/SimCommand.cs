@@ -35,7 +35,7 @@ internal static class SimCommand
                 throw new UsageException("sim has no JSON output");
             }
 
-            SimRequest request = Check(
+            SimulationArguments request = Check(
                 Parse("--seed", session.Parsed.GetValue(seed)), Parse("--seeds", session.Parsed.GetValue(seeds)),
                     Parse("--first", session.Parsed.GetValue(first)));
             using var output = new StreamWriter(session.Io.Output, new UTF8Encoding(false), leaveOpen: true) { AutoFlush = session.Io.IsOutputTerminal };
@@ -46,15 +46,15 @@ internal static class SimCommand
         return command;
     }
 
-    private static int Run(SimRequest request, TextWriter output, TextWriter progress, CancellationToken cancellationToken) => request.IsStory
+    private static int Run(SimulationArguments request, TextWriter output, TextWriter progress, CancellationToken cancellationToken) => request.IsStory
         ? TracePrinter.Print(request.First, output)
         : SeedBatchRunner.Run(request.First, request.Count, output, progress, "kvctl sim --seed", cancellationToken);
 
-    private static SimRequest Check(ulong? seed, ulong? seeds, ulong? first) => (seed, seeds, first) switch
+    private static SimulationArguments Check(ulong? seed, ulong? seeds, ulong? first) => (seed, seeds, first) switch
     {
-        ({ } one, null, null) => new SimRequest(IsStory: true, one, 1),
+        ({ } one, null, null) => new SimulationArguments(IsStory: true, one, 1),
         (null, 0, _) => throw new UsageException("--seeds '0' is too few: give at least 1"),
-        (null, { } count, _) => new SimRequest(IsStory: false, first ?? 1, count),
+        (null, { } count, _) => new SimulationArguments(IsStory: false, first ?? 1, count),
         ({ }, null, { }) => throw new UsageException("--first only works with --seeds"),
         (null, null, _) => throw new UsageException("sim needs --seed or --seeds"),
         _ => throw new UsageException("give either --seed or --seeds, not both"),
@@ -72,5 +72,5 @@ internal static class SimCommand
             : throw new UsageException($"{name} '{text}' is not a whole number from 0 to {MaxSeed - 1}");
     }
 
-    private sealed record SimRequest(bool IsStory, ulong First, ulong Count);
+    private sealed record SimulationArguments(bool IsStory, ulong First, ulong Count);
 }

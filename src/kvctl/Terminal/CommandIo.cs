@@ -30,7 +30,7 @@ internal sealed record CommandIo
     public Func<string, string?> Environment { get; init; } = _ => null;
 
     /// <summary>Writes one line to standard error, with control characters escaped.</summary>
-    public void Note(string line) => Say("kvctl: " + Escaper.Terminal(line));
+    public void Note(string line) => Say("kvctl: " + TerminalEscaper.Terminal(line));
 
     /// <summary>Writes a message to standard error without escaping. On a terminal, the message is word-wrapped.</summary>
     public void Say(string text) => Error.WriteLine(ErrorWidth() is { } width ? TextFormat.Wrap(text, width) : text);
@@ -43,13 +43,13 @@ internal sealed record CommandIo
         IsOutputTerminal = !Console.IsOutputRedirected,
         TerminalWidth = () => TerminalSize.Width(file: 1) ?? DefaultWidth,
         ErrorWidth = () => TerminalSize.Width(file: 2),
-        ReadSecret = Console.IsInputRedirected ? null : SecretInput.ReadLine,
+        ReadSecret = Console.IsInputRedirected ? null : PasswordPrompt.ReadLine,
         Environment = System.Environment.GetEnvironmentVariable,
     };
 }
 
 /// <summary>Reads a password from the terminal, without echo.</summary>
-internal static class SecretInput
+internal static class PasswordPrompt
 {
     /// <summary>Reads until Enter. Backspace removes a character.</summary>
     public static string ReadLine()

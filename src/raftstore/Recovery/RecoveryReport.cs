@@ -85,7 +85,7 @@ internal static class RecoveryReport
         output.WriteLine(state.AppliedIndex >= first
             ? $"This node has applied entries {first} to {state.AppliedIndex} before, so their writes were probably acknowledged."
             : "If no member could ever apply the first of them, none was acknowledged. Otherwise any may have been.");
-        foreach (SkippedEntry entry in state.Skipped)
+        foreach (DiscardedLogEntry entry in state.Skipped)
         {
             output.WriteLine($"  entry {entry.Id.Index} of term {entry.Id.Term}: {entry.Description}");
         }

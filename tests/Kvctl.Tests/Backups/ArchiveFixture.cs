@@ -48,7 +48,8 @@ internal sealed class ArchiveFixture(string target, string? keyFile = null, ulon
         using KvReader reader = Open();
         ArchiveFile file = new(Cluster, reader.View.Revision, Now.AddSeconds(lateSeconds), after, Archive.KeyId);
         Archive.Write(file, Metadata(reader.View),
-            content => _ = ChangeWriter.Write(reader, after, ArchiveFile.ToUnixMs(file.Time), (_, ms) => ArchiveFile.ToUnixMs(Start) + ms, content).Sum(),
+            content => _ = ChangeArchiveWriter.Write(
+                reader, after, ArchiveFile.ToUnixMs(file.Time), (_, ms) => ArchiveFile.ToUnixMs(Start) + ms, content).Sum(),
             _ => afterWriting?.Invoke());
         return file;
     }

@@ -275,9 +275,9 @@ public sealed class BackupCommandTests : IDisposable
     }
 
     [Fact]
-    public void RevisionClock_LateSamplesAndAnElection_DatesEachChangeByItsTerm()
+    public void ChangeTimeEstimator_LateSamplesAndAnElection_DatesEachChangeByItsTerm()
     {
-        RevisionClock clock = new();
+        ChangeTimeEstimator clock = new();
 
         clock.Sample(term: 1, revision: 2, clusterTimeMs: 100, nowMs: 5190);
         clock.Sample(term: 1, revision: 3, clusterTimeMs: 300, nowMs: 5301);

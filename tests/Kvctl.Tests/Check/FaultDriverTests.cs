@@ -109,7 +109,7 @@ public sealed class FaultDriverTests : IDisposable
             ScriptPath = _script
         };
         NodeConnection[] nodes = [.. endpoints.Select(
-            (endpoint, i) => new NodeConnection(new CheckNode($"n{i + 1}", endpoint, Zone: $"z{i % 2}"), clock, options.RequestTimeout))];
+            (endpoint, i) => new NodeConnection(new CheckTargetNode($"n{i + 1}", endpoint, Zone: $"z{i % 2}"), clock, options.RequestTimeout))];
         using RaftStoreClient client = new(new RaftStoreClientOptions { Endpoints = endpoints, DiscoverMembers = false, UnreachableRounds = 4 });
         FaultDriver driver = new(options, nodes, client, clock, log ?? TextWriter.Null);
         await driver.RunAsync(stop.Token).WaitAsync(TimeSpan.FromMinutes(3));

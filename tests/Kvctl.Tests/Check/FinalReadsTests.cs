@@ -13,7 +13,7 @@ public sealed class FinalReadsTests
         var clock = Stopwatch.StartNew();
         var error = new StringWriter();
         CheckRunOptions options = Options();
-        using NodeConnection one = new(new CheckNode("n1", silent.Endpoint), clock, options.RequestTimeout);
+        using NodeConnection one = new(new CheckTargetNode("n1", silent.Endpoint), clock, options.RequestTimeout);
         NodeConnection[] nodes = [one];
         var finalReads = new FinalReads(error, nodes);
         var reader = new CheckWorker(options, new CheckContext(options, nodes, clock), 1);
@@ -35,8 +35,8 @@ public sealed class FinalReadsTests
         var clock = Stopwatch.StartNew();
         var error = new StringWriter();
         CheckRunOptions options = Options();
-        using NodeConnection one = new(new CheckNode("n1", refusing.Endpoint), clock, options.RequestTimeout);
-        using NodeConnection two = new(new CheckNode("n2", well.Endpoint), clock, options.RequestTimeout);
+        using NodeConnection one = new(new CheckTargetNode("n1", refusing.Endpoint), clock, options.RequestTimeout);
+        using NodeConnection two = new(new CheckTargetNode("n2", well.Endpoint), clock, options.RequestTimeout);
         NodeConnection[] nodes = [one, two];
         var finalReads = new FinalReads(error, nodes);
         var reader = new CheckWorker(options, new CheckContext(options, nodes, clock), 1);

@@ -43,7 +43,7 @@ public sealed class NodeConnectionTests
         Assert.Equal(OperationOutcome.Unknown, (await RunAsync(Reply.Json(200, "not json"), Put)).Outcome);
         Assert.Equal(OperationOutcome.Unknown, (await RunAsync(Reply.Silence, Put)).Outcome);
         Assert.Equal(OperationOutcome.Unknown, (await RunAsync(Reply.Close, Put)).Outcome);
-        using NodeConnection nobody = new(new CheckNode("n1", ScriptedServer.RefusingEndpoint()), Stopwatch.StartNew(), TimeSpan.FromSeconds(10));
+        using NodeConnection nobody = new(new CheckTargetNode("n1", ScriptedServer.RefusingEndpoint()), Stopwatch.StartNew(), TimeSpan.FromSeconds(10));
         Assert.Equal(OperationOutcome.NotApplied, (await nobody.RunAsync(Put)).Outcome);
     }
 
@@ -53,7 +53,7 @@ public sealed class NodeConnectionTests
         int writes = 0;
         using ScriptedServer server = new(request => Interlocked.Increment(ref writes) == 1
             ? Reply.Json(200, """{"revision":1,"version":1,"deleted":1}""") : Reply.Close);
-        using NodeConnection node = new(new CheckNode("n1", server.Endpoint), Stopwatch.StartNew(), TimeSpan.FromSeconds(10));
+        using NodeConnection node = new(new CheckTargetNode("n1", server.Endpoint), Stopwatch.StartNew(), TimeSpan.FromSeconds(10));
         await node.RunAsync(Put);
         Assert.Equal(OperationOutcome.Unknown, (await node.RunAsync(Put)).Outcome);
         Assert.Equal(OperationOutcome.Unknown, (await node.RunAsync(Delete)).Outcome);
@@ -87,7 +87,8 @@ public sealed class NodeConnectionTests
     private static async Task<Operation> RunAsync(Reply reply, Operation operation)
     {
         using ScriptedServer server = new(_ => reply);
-        using NodeConnection node = new(new CheckNode("n1", server.Endpoint), Stopwatch.StartNew(), TimeSpan.FromSeconds(reply == Reply.Silence ? 1 : 30));
+        using NodeConnection node = new(
+            new CheckTargetNode("n1", server.Endpoint), Stopwatch.StartNew(), TimeSpan.FromSeconds(reply == Reply.Silence ? 1 : 30));
         Operation ended = await node.RunAsync(operation);
         Assert.True(ended.CompletedAt >= ended.InvokedAt);
         return ended;

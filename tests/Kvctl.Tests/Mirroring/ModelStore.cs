@@ -189,16 +189,16 @@ internal sealed class ModelStore(ulong clusterId, Random random) : IEtcdClient
     /// <summary>Delivers changes late, in fragments that end anywhere, and loses its connection between fragments.</summary>
     private sealed class Feed(ModelStore store, EtcdKeyRange range, RevisionAssembler assembler, Random random) : IRevisionFeed
     {
-        private readonly Queue<WatchedRevision> _arrived = [];
+        private readonly Queue<RevisionEventBatch> _arrived = [];
 
-        public WatchedRevision? Peek()
+        public RevisionEventBatch? Peek()
         {
             if (_arrived.Count == 0 && random.Next(3) != 0)
             {
                 Receive();
             }
 
-            return _arrived.TryPeek(out WatchedRevision? next) ? next : null;
+            return _arrived.TryPeek(out RevisionEventBatch? next) ? next : null;
         }
 
         public void Pop() => _arrived.Dequeue();

@@ -51,7 +51,7 @@ public sealed class PrefixMirrorTests
         Assert.Equal("diverged", new MirrorStatus([], (await world.Destination.ReadAsync(revision: 0, default)).Checkpoint, NowMs: 0).State);
         Assert.Contains("kvctl mirror reset", await StopOfAsync(world.Start()), StringComparison.Ordinal);
 
-        await world.Destination.UpdateAsync((current, _) => Checkpoint.None with { ModRevision = current.ModRevision }, default);
+        await world.Destination.UpdateAsync((current, _) => MirrorCheckpoint.None with { ModRevision = current.ModRevision }, default);
         await world.ConvergeAsync();
     }
 
@@ -98,7 +98,7 @@ public sealed class PrefixMirrorTests
             world.From.CompactedRevision = world.From.Revision;
         };
 
-        MirrorComparison result = await Cutover.CompareAsync(new Source(world.From, Bytes("p/")), world.Destination, isIdle: true, default);
+        MirrorComparison result = await MirrorCutover.CompareAsync(new MirrorSource(world.From, Bytes("p/")), world.Destination, isIdle: true, default);
 
         Assert.Equal((true, 0), (result.Keys > 0, result.Different));
     }
@@ -109,7 +109,7 @@ public sealed class PrefixMirrorTests
         World world = new(seed: 1, []);
         await world.PromoteAsync();
 
-        MirrorComparison result = await Cutover.CompareAsync(new Source(world.From, Bytes("p/")), world.Destination, isIdle: false, default);
+        MirrorComparison result = await MirrorCutover.CompareAsync(new MirrorSource(world.From, Bytes("p/")), world.Destination, isIdle: false, default);
 
         Assert.Equal(["'p/late': only the source has it"], result.Examples);
     }
@@ -140,13 +140,13 @@ public sealed class PrefixMirrorTests
         Assert.Equal(before, world.To.Revision);
 
         PrefixMirror From(ModelStore store, string prefix = "p/") =>
-            new(new Source(store, Bytes(prefix)), new Destination(world.To, Bytes(prefix)), new MirrorOptions("other", AllowsSplit: true));
+            new(new MirrorSource(store, Bytes(prefix)), new MirrorDestination(world.To, Bytes(prefix)), new MirrorOptions("other", AllowsSplit: true));
     }
 
     [Fact]
     public void Status_SourceIsSilent_LagGrowsInSecondsAndIsUnknownInRevisions()
     {
-        Checkpoint checkpoint = Checkpoint.None with
+        MirrorCheckpoint checkpoint = MirrorCheckpoint.None with
         {
             ModRevision = 5,
             State = MirrorState.Following,
@@ -194,7 +194,7 @@ public sealed class PrefixMirrorTests
         /// <summary>When each revision of the source was written.</summary>
         private readonly List<long> _writtenAtMs = [0];
 
-        private Checkpoint _last = Checkpoint.None;
+        private MirrorCheckpoint _last = MirrorCheckpoint.None;
         private long _nowMs = 1;
         private int _starts;
         private bool _allowsSplit;
@@ -207,7 +207,7 @@ public sealed class PrefixMirrorTests
             To = new ModelStore(2, _random);
             To.Write(Put("__mirror/a", "another mirror's"), Put(_prefix == "" ? "__mirror/z" : "q/1", "not the mirror's"));
             To.OnRevision = CheckRevision;
-            Destination = new Destination(To, Bytes(_prefix));
+            Destination = new MirrorDestination(To, Bytes(_prefix));
             From.Write(Enumerable.Range(0, 80).Select(_ => RandomPut()));
         }
 
@@ -215,11 +215,11 @@ public sealed class PrefixMirrorTests
 
         public ModelStore To { get; }
 
-        public Destination Destination { get; }
+        public MirrorDestination Destination { get; }
 
         public override DateTimeOffset GetUtcNow() => DateTimeOffset.FromUnixTimeMilliseconds(_nowMs);
 
-        public PrefixMirror Start() => new(new Source(From, Bytes(_prefix)), Destination, new MirrorOptions($"{++_starts}", _allowsSplit)
+        public PrefixMirror Start() => new(new MirrorSource(From, Bytes(_prefix)), Destination, new MirrorOptions($"{++_starts}", _allowsSplit)
         {
             BatchBytes = 400,
             MaxTransactionBytes = MaxTransactionBytes,
@@ -274,7 +274,7 @@ public sealed class PrefixMirrorTests
             }
 
             Assert.Equal(Contents(From, From.Revision), Contents(To, To.Revision));
-            Assert.Equal(0, (await Cutover.CompareAsync(new Source(From, Bytes(_prefix)), Destination, isIdle: false, default)).Different);
+            Assert.Equal(0, (await MirrorCutover.CompareAsync(new MirrorSource(From, Bytes(_prefix)), Destination, isIdle: false, default)).Different);
             return mirror;
         }
 
@@ -283,7 +283,7 @@ public sealed class PrefixMirrorTests
         public async Task PromoteAsync()
         {
             PrefixMirror zombie = await ConvergeAsync();
-            Checkpoint fenced = await Cutover.FenceAsync(Destination, acceptsIncomplete: false, default);
+            MirrorCheckpoint fenced = await MirrorCutover.FenceAsync(Destination, acceptsIncomplete: false, default);
             From.Write(Put("p/late", "1"));
             Assert.Contains("promoted", await StopOfAsync(zombie), StringComparison.Ordinal);
             Assert.Contains("promoted", await StopOfAsync(Start()), StringComparison.Ordinal);
@@ -338,7 +338,7 @@ public sealed class PrefixMirrorTests
 
         private void CheckRevision()
         {
-            Checkpoint now = Checkpoint.Parse(To.At(To.Revision)["__mirror/" + _prefix].Value.Span)!;
+            MirrorCheckpoint now = MirrorCheckpoint.Parse(To.At(To.Revision)["__mirror/" + _prefix].Value.Span)!;
             (string expected, string actual) = (Contents(From, now.Revision, now.Cursor), Contents(To, To.Revision, now.Cursor));
             Assert.True(expected == actual, $"seed {_seed}: at revision {now.Revision} the source has\n{expected}\nbut the copy has\n{actual}");
             Assert.Equal(To.At(2), To.At(To.Revision).Where(item => !IsMirrored(item.Key) && item.Key != "__mirror/" + _prefix));

@@ -75,7 +75,7 @@ public sealed class AccessTests
             "change settings" => SettingsCommand.Encode([new KvSettingChange(KvSetting.Find("historyPercent")!, 1)]),
             "change users" => new AuthChange(1, IsEnabled: false).Encode(),
             "lock" => new AcquireLockCommand("a/job", "", 1000, 1, Waits: false).Encode(),
-            "log in" => new LoginCommand(new Login(1, Root, 0, 1000), 0).Encode(),
+            "log in" => new LoginCommand(new LoginSession(1, Root, 0, 1000), 0).Encode(),
             _ => new GrantLeaseCommand(0, 1000).Encode(),
         };
 
@@ -190,14 +190,14 @@ public sealed class AccessTests
     [Fact]
     public void Snapshot_OfUsersAndLogins_RestoresThem()
     {
-        As(Root, new LoginCommand(new Login(7, Both, 0, 1000), 0).Encode());
-        As(Root, new LoginCommand(new Login(8, Both, 0, 5000), 1000).Encode());
+        As(Root, new LoginCommand(new LoginSession(7, Both, 0, 1000), 0).Encode());
+        As(Root, new LoginCommand(new LoginSession(8, Both, 0, 5000), 1000).Encode());
 
         KvStore loaded = SnapshotBytes.Load(SnapshotBytes.Write(_store.Current));
 
         Assert.Equal(_store.Current.Hash, loaded.Current.Hash);
         Assert.False(loaded.Current.Table<LoginsView>().TryFind(7, out _));
-        Assert.True(loaded.Current.Table<LoginsView>().TryFind(8, out Login login));
+        Assert.True(loaded.Current.Table<LoginsView>().TryFind(8, out LoginSession login));
         Assert.Equal("both", loaded.Current.Table<AuthView>().Find(login.Account)!.Name);
         Assert.True(loaded.Current.Table<AuthView>().PermissionsOf(Both).MayWrite("a/1"u8));
         Assert.False(loaded.Current.Table<AuthView>().PermissionsOf(Both).MayWrite("b/1"u8));

@@ -38,7 +38,7 @@ public sealed class KvCommandTests
             Puts = [new AuthRole("r", [new KeyPermission(Bytes.Range("a", null), KeyAccess.Read)], AdminPermissions.Members)],
             Removals = [new AuthAccount("u", IsToken: false, 5, "", 0, 0, [])],
         }).Encode().ToArray(),
-        new LoginCommand(new Kv.Tables.Login(1, 2, 3, 4), 5).Encode().ToArray(),
+        new LoginCommand(new Kv.Tables.LoginSession(1, 2, 3, 4), 5).Encode().ToArray(),
         new SetQuotaCommand("a/"u8.ToArray(), MaxBytes: 258).Encode().ToArray(),
     ];
 

@@ -18,7 +18,7 @@ public sealed class KvFuzzTests
         byte[] key = Encoding.ASCII.GetBytes("key");
         KvOperations operations = new();
         operations.Put(new PutCommand(key, [1]));
-        operations.Read(new RangeQuery(KeyRange.Prefix(key)) { Order = ItemOrder.ModRevision, Created = new RevisionBounds(1, 5) });
+        operations.Read(new RangeQuery(KeyRange.Prefix(key)) { Order = RangeSortOrder.ModRevision, Created = new RevisionBounds(1, 5) });
         operations.Delete(new DeleteRangeCommand(KeyRange.Prefix(new byte[] { 1 }), wantsPrevious: true));
         KvCompare[] compares = [KvCompare.Of(key, KvCompareTarget.Exists, KvCompareOperator.Equal, 1), KvCompare.OfValue(key, KvCompareOperator.Less, key)];
         KvOperations nesting = new();

@@ -140,7 +140,7 @@ public sealed class MixedCommandsTests
                 8 or 9 => new KvTransaction([], Operations(0), Operations(0)).Encode(),
                 10 => DeleteCommand.Encode(Key()),
                 11 => ChangeAuth().Encode(),
-                12 => new LoginCommand(new Login((UInt128)_random.Next(9), _random.Next(2, 6), 0, _random.Next(1, 300)), _random.Next(300)).Encode(),
+                12 => new LoginCommand(new LoginSession((UInt128)_random.Next(9), _random.Next(2, 6), 0, _random.Next(1, 300)), _random.Next(300)).Encode(),
                 _ => Put().Encode(),
             };
 
@@ -173,7 +173,7 @@ public sealed class MixedCommandsTests
                     {
                         Limit = _random.Next(5),
                         KeysOnly = Coin(),
-                        Order = (ItemOrder)_random.Next(5),
+                        Order = (RangeSortOrder)_random.Next(5),
                         IsDescending = Coin(),
                     });
                     break;

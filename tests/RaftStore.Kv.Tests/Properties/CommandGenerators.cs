@@ -104,7 +104,7 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
     private Gen<byte[]> DeleteRange => Gen.Select(Range, Gen.Bool, DeleteRangeCommand.Encode);
 
     private Gen<byte[]> Read => Gen.Select(
-        Range, Gen.OneOf(0, 1, 2, int.MaxValue), Gen.OneOf(Gen.Const(ItemOrder.Key), Gen.Enum<ItemOrder>()), Gen.Int[0, 9], Optional.Array[5],
+        Range, Gen.OneOf(0, 1, 2, int.MaxValue), Gen.OneOf(Gen.Const(RangeSortOrder.Key), Gen.Enum<RangeSortOrder>()), Gen.Int[0, 9], Optional.Array[5],
         (range, limit, order, form, revisions) => RangeQueryCodec.Encode(new RangeQuery(range)
         {
             Limit = limit,
@@ -137,7 +137,7 @@ internal sealed class CommandGenerators(Gen<byte[]> key, Gen<byte[]> value)
         Gen.Select(Gen.Long[0, 2], Gen.Bool, Record.Array[0, 4], Record.Array[0, 1],
             (revision, isEnabled, puts, removals) => Encode(new AuthChange(revision, isEnabled) { Puts = puts, Removals = removals })),
         Gen.Select(Gen.OneOf(UInt128.Zero, UInt128.MaxValue), Positive.Array[4],
-            (hash, numbers) => Encode(new LoginCommand(new Login(hash, numbers[0], numbers[1], numbers[2]), numbers[3]))));
+            (hash, numbers) => Encode(new LoginCommand(new LoginSession(hash, numbers[0], numbers[1], numbers[2]), numbers[3]))));
 
     internal static byte[] Encode<TCommand>(TCommand command)
         where TCommand : IKvCommand, allows ref struct => command.Encode().ToArray();

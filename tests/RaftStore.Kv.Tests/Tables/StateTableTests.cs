@@ -15,7 +15,7 @@ public sealed class StateTableTests
 
     public StateTableTests()
     {
-        _state = new KvState(new KvLimits { QuotaBytes = 100 }, new TableSet(_notes));
+        _state = new KvState(new KvLimits { QuotaBytes = 100 }, new StateTableSet(_notes));
         _store = new KvStore(_state);
     }
 

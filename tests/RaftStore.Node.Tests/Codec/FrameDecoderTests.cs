@@ -27,7 +27,7 @@ public sealed class FrameDecoderTests
     public void TryDecode_TooManyMembers_IsRefusedBeforeReadingThem()
     {
         const int members = 1_000_000;
-        FrameWriter writer = new(FrameKind.ClusterStatusResponse, new Envelope(FrameSamples.Cluster, FrameSamples.From, FrameSamples.To, 1), 2 * members);
+        FrameWriter writer = new(FrameKind.ClusterStatusResponse, new FrameEnvelope(FrameSamples.Cluster, FrameSamples.From, FrameSamples.To, 1), 2 * members);
         Span<byte> record = writer.Reserve(2 * members);
         for (int i = 0; i < members; i++)
         {
@@ -160,7 +160,7 @@ public sealed class FrameDecoderTests
     {
         foreach (byte[] frame in FrameSamples.Frames())
         {
-            for (int length = Envelope.MessageOffset; length < frame.Length; length++)
+            for (int length = FrameEnvelope.MessageOffset; length < frame.Length; length++)
             {
                 byte[] cut = frame[..length];
                 FrameSamples.Reseal(cut, Math.Min(length, FrameSamples.HeadLengthOf(frame)));
@@ -217,12 +217,12 @@ public sealed class FrameDecoderTests
         Random random = new(7);
         for (int round = 0; round < 20_000; round++)
         {
-            byte[] frame = new byte[random.Next(Envelope.MessageOffset, 200)];
+            byte[] frame = new byte[random.Next(FrameEnvelope.MessageOffset, 200)];
             random.NextBytes(frame);
             byte[] sample = FrameSamples.Bytes(MessageEncoder.Encode(FrameSamples.Cluster, FrameSamples.Messages().First(), out _));
-            sample.AsSpan(13, Envelope.MessageOffset - 13).CopyTo(frame.AsSpan(13));
+            sample.AsSpan(13, FrameEnvelope.MessageOffset - 13).CopyTo(frame.AsSpan(13));
             frame[12] = (byte)random.Next(0, 52);
-            int headLength = random.Next(Envelope.MessageOffset, frame.Length + 1);
+            int headLength = random.Next(FrameEnvelope.MessageOffset, frame.Length + 1);
             FrameSamples.Reseal(frame, headLength);
             PeerChannel channel = FrameKinds.ChannelOf((FrameKind)frame[12]) ?? PeerChannel.Control;
             FrameSamples.Decoder.TryDecode(FrameSamples.From, channel, frame, out _);
@@ -286,7 +286,7 @@ public sealed class FrameDecoderTests
         isRemote: true);
 
     private static byte[] TracedForward(params int[] positions) => FrameSamples.Bytes(ForwardCodec.Encode(
-        new Envelope(FrameSamples.Cluster, FrameSamples.From, FrameSamples.To, FrameSamples.Term),
+        new FrameEnvelope(FrameSamples.Cluster, FrameSamples.From, FrameSamples.To, FrameSamples.Term),
         [new(1000, TimeoutMs: 1000, "x"u8.ToArray()), new(1001, TimeoutMs: 1000, "yz"u8.ToArray())], [.. positions.Select(position => (position, Span))]));
 
     private static Message Decode(byte[] frame)

@@ -49,8 +49,8 @@ internal static class FrameSamples
         yield return new ClusterStatusResponse(From, To, Term, 42, View: null);
         yield return new StateHashReport(From, To, Term, new StateHash(3000, "0102030405060708090a0b0c0d0e0f10"), 2, WantsResponse: true);
         yield return new RoundTripProbe(From, To, Term, 99);
-        yield return new RoundTripResponse(From, To, Term, 99, new VoterReport(true, 40, -1, 2, 10_000));
-        yield return new StateRequest(From, To, Term, 3000);
+        yield return new RoundTripResponse(From, To, Term, 99, new VoterHealthReport(true, 40, -1, 2, 10_000));
+        yield return new RepairSnapshotRequest(From, To, Term, 3000);
         yield return new AdminRequest(From, To, Term, 43, 5000, false,
             new MembershipAction(new LearnerAddition("n4", "h4:4", "http://c4", true, new NodeId(2), 0x1122334455667788)));
         yield return new AdminRequest(From, To, Term, 43, 5000, false, new MembershipAction(new LearnerPromotion(new NodeId(4))));
@@ -85,14 +85,14 @@ internal static class FrameSamples
     public static PeerFrame Chunk()
     {
         byte[] metadata = SnapshotChunkCodec.EncodeMetadata(new SnapshotMetadata(new EntryId(5, 6), 1234, Members, 100));
-        return SnapshotChunkCodec.Encode(new Envelope(Cluster, From, To, Term), metadata, 10, 4, target => target.Fill(0xAB));
+        return SnapshotChunkCodec.Encode(new FrameEnvelope(Cluster, From, To, Term), metadata, 10, 4, target => target.Fill(0xAB));
     }
 
     public static PeerFrame Forward(params string[] commands)
     {
         ForwardedCommand[] forwarded =
             [.. commands.Select((command, i) => new ForwardedCommand(1000 + (ulong)i, TimeoutMs: 1000, System.Text.Encoding.UTF8.GetBytes(command)))];
-        return ForwardCodec.Encode(new Envelope(Cluster, From, To, Term), forwarded);
+        return ForwardCodec.Encode(new FrameEnvelope(Cluster, From, To, Term), forwarded);
     }
 
     public static PeerFrame Results(FrameKind kind = FrameKind.ForwardResponse)
@@ -102,7 +102,7 @@ internal static class FrameSamples
             new(1000, ForwardOutcome.Applied, new KvResult(KvStatus.Done, 12, 3, 0, null)),
             new(1001, ForwardOutcome.NotLeader, default),
         ];
-        return ForwardCodec.Encode(new Envelope(Cluster, From, To, Term), results, kind);
+        return ForwardCodec.Encode(new FrameEnvelope(Cluster, From, To, Term), results, kind);
     }
 
     public static byte[] Bytes(PeerFrame frame)

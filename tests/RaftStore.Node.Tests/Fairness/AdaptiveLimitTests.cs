@@ -49,7 +49,7 @@ public sealed class AdaptiveLimitTests : IDisposable
         _delayUs = 100_000;
         for (int i = 0; i < 20_000; i++)
         {
-            Send(new QueuedRequest(_harness.Level, new Flow("client", 1), cost: 1) { MaxWaitMs = 3750 }, () => { });
+            Send(new QueuedRequest(_harness.Level, new RequestFlowId("client", 1), cost: 1) { MaxWaitMs = 3750 }, () => { });
         }
 
         _harness.RunFor(1_200_000);
@@ -105,7 +105,7 @@ public sealed class AdaptiveLimitTests : IDisposable
             Loop();
         }
 
-        void Loop() => Send(new QueuedRequest(level, new Flow("greedy", 1), cost), Loop);
+        void Loop() => Send(new QueuedRequest(level, new RequestFlowId("greedy", 1), cost), Loop);
     }
 
     private void Send(QueuedRequest request, Action done) => LevelHarness.Send(request, seats =>

@@ -57,9 +57,9 @@ internal sealed class LevelHarness : TimeProvider, IDisposable
     }
 
     /// <summary>Sends a request as the server does: past the queue if a seat is free.</summary>
-    public static void Send(QueuedRequest request, Action<Seats> admitted, Action? rejected = null)
+    public static void Send(QueuedRequest request, Action<ConcurrencyPermit> admitted, Action? rejected = null)
     {
-        if (request.Level.TryTake(request.Cost, out Seats seats))
+        if (request.Level.TryTake(request.Cost, out ConcurrencyPermit seats))
         {
             admitted(seats);
             return;

@@ -30,7 +30,7 @@ public sealed class PriorityLevelTests
         Dictionary<string, long> served = new() { ["greedy"] = 0, ["modest"] = 0 };
         for (int i = 0; i < 310; i++)
         {
-            Loop(i < 300 ? new Flow("greedy", i % greedyConnections) : new Flow("modest", 1000), i < 300 ? greedyCost : modestCost);
+            Loop(i < 300 ? new RequestFlowId("greedy", i % greedyConnections) : new RequestFlowId("modest", 1000), i < 300 ? greedyCost : modestCost);
         }
 
         harness.RunFor(greedyCost * 4000L);
@@ -39,7 +39,7 @@ public sealed class PriorityLevelTests
 
         Assert.InRange((double)served["modest"] / served["greedy"], 0.75, 1.33);
 
-        void Loop(Flow flow, int cost) => LevelHarness.Send(new QueuedRequest(harness.Level, flow, cost), seats => harness.After(cost, () =>
+        void Loop(RequestFlowId flow, int cost) => LevelHarness.Send(new QueuedRequest(harness.Level, flow, cost), seats => harness.After(cost, () =>
         {
             served[flow.Client] += cost;
             seats.Release(isSample: false);
@@ -55,13 +55,13 @@ public sealed class PriorityLevelTests
         using LevelHarness harness = new(AdaptiveLimit.Fixed(1));
         for (int i = 0; i < 300; i++)
         {
-            Loop(new Flow("shared", i % greedyConnections));
+            Loop(new RequestFlowId("shared", i % greedyConnections));
         }
 
         for (int connection = 1000; connection < 1100; connection++)
         {
             bool isServed = false;
-            LevelHarness.Send(new QueuedRequest(harness.Level, new Flow("shared", connection), cost: 1), seats =>
+            LevelHarness.Send(new QueuedRequest(harness.Level, new RequestFlowId("shared", connection), cost: 1), seats =>
             {
                 isServed = true;
                 seats.Release(isSample: false);
@@ -72,7 +72,7 @@ public sealed class PriorityLevelTests
             Assert.True(isServed, $"connection {connection} still waits");
         }
 
-        void Loop(Flow flow) => LevelHarness.Send(new QueuedRequest(harness.Level, flow, cost: 100), seats => harness.After(1000, () =>
+        void Loop(RequestFlowId flow) => LevelHarness.Send(new QueuedRequest(harness.Level, flow, cost: 100), seats => harness.After(1000, () =>
         {
             seats.Release(isSample: false);
             Loop(flow);
@@ -83,15 +83,15 @@ public sealed class PriorityLevelTests
     public void SmallRequests_AllSeatsTakenByAFlood_StartOnTheReserveUntilItIsFull()
     {
         using LevelHarness harness = new(AdaptiveLimit.Fixed(80));
-        List<Seats> running = [];
+        List<ConcurrencyPermit> running = [];
         for (int i = 0; i < 10; i++)
         {
-            LevelHarness.Send(new QueuedRequest(harness.Level, new Flow("greedy", 0), cost: 100), _ => { });
+            LevelHarness.Send(new QueuedRequest(harness.Level, new RequestFlowId("greedy", 0), cost: 100), _ => { });
         }
 
         for (int i = 1; i <= 11; i++)
         {
-            LevelHarness.Send(new QueuedRequest(harness.Level, new Flow($"modest {i}", i), cost: 1), running.Add);
+            LevelHarness.Send(new QueuedRequest(harness.Level, new RequestFlowId($"modest {i}", i), cost: 1), running.Add);
         }
 
         harness.RunFor(1);
@@ -116,7 +116,7 @@ public sealed class PriorityLevelTests
 
         Assert.InRange((double)servedUs[0] / servedUs[1], 0.8, 1.25);
 
-        void Loop(int client, long durationUs) => LevelHarness.Send(new QueuedRequest(harness.Level, new Flow($"{client}", client), cost: 1), seats =>
+        void Loop(int client, long durationUs) => LevelHarness.Send(new QueuedRequest(harness.Level, new RequestFlowId($"{client}", client), cost: 1), seats =>
             harness.After(durationUs, () =>
             {
                 servedUs[client] += durationUs;
@@ -132,7 +132,7 @@ public sealed class PriorityLevelTests
         List<string> rejected = [];
         for (int i = 0; i < 106; i++)
         {
-            Flow flow = new(i <= 100 ? "greedy" : "modest", i <= 100 ? i : 1000);
+            RequestFlowId flow = new(i <= 100 ? "greedy" : "modest", i <= 100 ? i : 1000);
             LevelHarness.Send(new QueuedRequest(harness.Level, flow, cost: 1) { MaxWaitMs = 1000 }, _ => { }, () => rejected.Add(flow.Client));
         }
 
@@ -147,7 +147,7 @@ public sealed class PriorityLevelTests
     {
         using LevelHarness harness = new(AdaptiveLimit.Fixed(1));
         Assert.True(harness.Level.TryTake(cost: 1, out _));
-        QueuedRequest request = new(harness.Level, new Flow("client", 1), cost: 1) { MaxWaitMs = 500 };
+        QueuedRequest request = new(harness.Level, new RequestFlowId("client", 1), cost: 1) { MaxWaitMs = 500 };
         LevelHarness.Send(request, _ => Assert.Fail("No seat is free."), () => { });
 
         harness.RunFor(499_000);
@@ -163,7 +163,7 @@ public sealed class PriorityLevelTests
         List<long> usedInTurn = [];
         for (int i = 0; i < 3; i++)
         {
-            new QueuedRequest(harness.Level, new Flow("client", i), cost: 1) { TimePerCost = TimeSpan.FromMicroseconds(1) }
+            new QueuedRequest(harness.Level, new RequestFlowId("client", i), cost: 1) { TimePerCost = TimeSpan.FromMicroseconds(1) }
                 .OnCompleted(() => usedInTurn.Add(harness.Level.Load.UsedSeats));
         }
 
@@ -186,7 +186,7 @@ public sealed class PriorityLevelTests
         harness.RunFor(writeUs - 1);
         for (int i = 0; i < 10; i++)
         {
-            new QueuedRequest(harness.Level, new Flow("client", i), cost: 1) { TimePerCost = TimeSpan.FromMicroseconds(1) }.OnCompleted(() =>
+            new QueuedRequest(harness.Level, new RequestFlowId("client", i), cost: 1) { TimePerCost = TimeSpan.FromMicroseconds(1) }.OnCompleted(() =>
             {
                 turns++;
                 harness.Spend(5000);
@@ -199,7 +199,7 @@ public sealed class PriorityLevelTests
         Assert.Equal((10, 0), (turns, harness.Level.Load.UsedSeats));
 
         void Write(long durationUs) => LevelHarness.Send(
-            new QueuedRequest(writes, new Flow("other", 1), cost: 1), seats => harness.After(durationUs, () => seats.Release(isSample: true)));
+            new QueuedRequest(writes, new RequestFlowId("other", 1), cost: 1), seats => harness.After(durationUs, () => seats.Release(isSample: true)));
     }
 
     [Fact]
@@ -214,7 +214,7 @@ public sealed class PriorityLevelTests
 
         void UseSeats()
         {
-            Assert.True(harness.Level.TryTake(cost: 1, out Seats seats));
+            Assert.True(harness.Level.TryTake(cost: 1, out ConcurrencyPermit seats));
             seats.Release(isSample: true);
         }
     }
@@ -239,19 +239,19 @@ public sealed class PriorityLevelTests
 
         void Arrive()
         {
-            QueuedRequest request = new(harness.Level, new Flow($"{random.Next(3)}", random.Next(20)), random.Next(1, 20))
+            QueuedRequest request = new(harness.Level, new RequestFlowId($"{random.Next(3)}", random.Next(20)), random.Next(1, 20))
             {
                 Bytes = random.Next(1000),
                 MaxWaitMs = random.Next(1, 300),
             };
             (ends[request], long arrivedUs) = (0, harness.NowUs);
             LevelHarness.Send(request, seats => Run(request, seats, arrivedUs), () => ends[request]++);
-            LevelLoad load = harness.Level.Load;
+            PriorityLevelStats load = harness.Level.Load;
             Assert.True(load.Waiting <= maxWaiting && load.UsedSeats < limit + (limit / 8) + 20, $"seed {seed}: a bound is exceeded: {load}");
             Assert.True(load.Waiting == 0 || load.UsedSeats >= limit, $"seed {seed}: a request waits although a seat is free");
         }
 
-        void Run(QueuedRequest request, Seats seats, long arrivedUs)
+        void Run(QueuedRequest request, ConcurrencyPermit seats, long arrivedUs)
         {
             Assert.True(harness.NowUs - arrivedUs < request.MaxWaitMs * 1000, $"seed {seed}: a request started after its maximum wait");
             ends[request]++;

@@ -114,7 +114,7 @@ public sealed class StepFuzzTests
         }
 
         channel = PeerChannel.Snapshot;
-        Envelope envelope = new(TestCluster.ClusterId, chunk.From, chunk.To, chunk.Term);
+        FrameEnvelope envelope = new(TestCluster.ClusterId, chunk.From, chunk.To, chunk.Term);
         byte[] metadata = SnapshotChunkCodec.EncodeMetadata(chunk.Snapshot);
         return FrameSamples.Bytes(
             SnapshotChunkCodec.Encode(envelope, metadata, chunk.OffsetBytes, chunk.Data.Length, target => chunk.Data.Span.CopyTo(target)));

@@ -36,7 +36,7 @@ internal static class WholeSnapshot
     /// <summary>Delivers it to a node's event loop.</summary>
     public static void Deliver(InstallSnapshot snapshot, TestNode to)
     {
-        Envelope envelope = new(TestCluster.ClusterId, snapshot.From, to.Id, snapshot.Term);
+        FrameEnvelope envelope = new(TestCluster.ClusterId, snapshot.From, to.Id, snapshot.Term);
         PeerFrame frame = SnapshotChunkCodec.Encode(envelope, SnapshotChunkCodec.EncodeMetadata(snapshot.Snapshot), 0, snapshot.Data.Length,
             target => snapshot.Data.Span.CopyTo(target));
         Assert.Null(to.Replica.Receive(snapshot.From, PeerChannel.Snapshot, FrameSamples.Bytes(frame)));

@@ -14,11 +14,11 @@ public sealed class InputRouterTests
     {
         InputRouter routes = new(_node.Replica.Core);
         List<string> taken = [];
-        routes.Add<MemoryReport>(_ => taken.Add("first"));
+        routes.Add<MemoryPressureInput>(_ => taken.Add("first"));
         routes.Add<LogCompletionInput>(_ => taken.Add("another type"));
-        routes.Add<MemoryReport>(_ => taken.Add("second"));
+        routes.Add<MemoryPressureInput>(_ => taken.Add("second"));
 
-        routes.Dispatch(new MemoryReport(IsLow: true));
+        routes.Dispatch(new MemoryPressureInput(IsLow: true));
 
         Assert.Equal(["first", "second"], taken);
     }

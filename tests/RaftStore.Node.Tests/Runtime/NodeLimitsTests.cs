@@ -351,7 +351,7 @@ public sealed class NodeLimitsTests
         NodeId peer = cluster.Followers[0].Id;
         long lastIndex = leader.Replica.Status.CommitIndex;
         ForwardedCommand command = new(Id: 1, TimeoutMs: 1000, "no command at all"u8.ToArray());
-        Envelope envelope = new(TestCluster.ClusterId, peer, leader.Id, leader.Replica.Status.Term);
+        FrameEnvelope envelope = new(TestCluster.ClusterId, peer, leader.Id, leader.Replica.Status.Term);
         byte[] frame = Codec.FrameSamples.Bytes(ForwardCodec.Encode(envelope, [command]));
 
         Assert.Contains("cannot be applied", leader.Replica.Receive(peer, PeerChannel.Bulk, frame), StringComparison.Ordinal);

@@ -15,7 +15,7 @@ public sealed class InlinePolicyTests
         Assert.True(_policy.WritesInline);
         Write(40, 20_000);
         Assert.False(_policy.WritesInline);
-        Assert.Equal(ResumeMode.SomeInline, _policy.ResumeMode);
+        Assert.Equal(ContinuationMode.SomeInline, _policy.ContinuationMode);
 
         Write(40, 100);
 
@@ -40,7 +40,7 @@ public sealed class InlinePolicyTests
         _policy.Worked((long)(share * Second));
         _policy.Update(Second, idleCores);
 
-        Assert.Equal((expected ? ResumeMode.SomeInline : ResumeMode.NoneInline, expected), (_policy.ResumeMode, _policy.WritesInline));
+        Assert.Equal((expected ? ContinuationMode.SomeInline : ContinuationMode.NoneInline, expected), (_policy.ContinuationMode, _policy.WritesInline));
     }
 
     [Fact]
@@ -51,11 +51,11 @@ public sealed class InlinePolicyTests
 
         _policy.Worked((long)(0.5 * Second));
         _policy.Update(Second, 2);
-        Assert.Equal(ResumeMode.NoneInline, _policy.ResumeMode);
+        Assert.Equal(ContinuationMode.NoneInline, _policy.ContinuationMode);
 
         _policy.Worked((long)(0.2 * Second));
         _policy.Update(Second, 2);
-        Assert.Equal(ResumeMode.SomeInline, _policy.ResumeMode);
+        Assert.Equal(ContinuationMode.SomeInline, _policy.ContinuationMode);
     }
 
     [Fact]

@@ -27,7 +27,7 @@ public sealed class CompletionTests
         int loopThread = Environment.CurrentManagedThreadId;
         CountdownEvent left = new(count);
         HashSet<int> threads = [];
-        _batch.Mode = ResumeMode.SomeInline;
+        _batch.Mode = ContinuationMode.SomeInline;
         for (int i = 0; i < count; i++)
         {
             ReadWaiter waiter = _pool.Rent();
@@ -60,7 +60,7 @@ public sealed class CompletionTests
         int loopThread = Environment.CurrentManagedThreadId;
         CountdownEvent left = new(count);
         int here = 0;
-        _batch.Mode = ResumeMode.SomeInline;
+        _batch.Mode = ContinuationMode.SomeInline;
         for (int i = 0; i < count; i++)
         {
             ReadWaiter waiter = _pool.Rent();

@@ -31,7 +31,7 @@ public sealed class StaleHintTests
             return true;
         };
         ForwardedCommand command = new(Id: 1, TimeoutMs: 10_000, TestCluster.Put("a", "1"));
-        Envelope envelope = new(TestCluster.ClusterId, mistaken.Id, asked.Id, asked.Status.Term);
+        FrameEnvelope envelope = new(TestCluster.ClusterId, mistaken.Id, asked.Id, asked.Status.Term);
 
         Assert.Null(asked.Replica.Receive(mistaken.Id, PeerChannel.Bulk,
             Codec.FrameSamples.Bytes(ForwardCodec.Encode(envelope, [command]))));

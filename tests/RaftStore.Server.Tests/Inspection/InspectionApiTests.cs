@@ -75,13 +75,13 @@ public sealed class InspectionApiTests(OneNode node)
     {
         string prefix = OneNode.Key();
         ManualTime time = new();
-        using PrefixService service = new(time);
+        using KeyTreeService service = new(time);
         await node.PutAsync(prefix + "/a", "1");
         PrefixUsage first = await MeasureAsync();
 
         await node.PutAsync(prefix + "/b", "1");
         Assert.Same(first, await MeasureAsync());
-        time.Advance(PrefixService.CachedPerKey);
+        time.Advance(KeyTreeService.CachedPerKey);
         KvView view = node.Server.Service<NodeService>().View!;
         PrefixUsage second = await MeasureAsync(view);
         time.Advance(TimeSpan.FromDays(1));

@@ -18,7 +18,7 @@ public sealed class FairQueuingTests
     {
         await using TestServer server = await TestServer.StartReadyAsync();
         using EtcdCaller etcd = new(server.BaseAddress);
-        Seats seats = TakeAll(server, "writes");
+        ConcurrencyPermit seats = TakeAll(server, "writes");
 
         Task<HttpResponseMessage> http = server.Client.PutAsync("/v1/kv/http", Json("x"));
         Task<HttpResponseMessage> gateway = server.Client.PostAsync("/v3/kv/put", Json("""{"key":"eA=="}"""));
@@ -42,7 +42,7 @@ public sealed class FairQueuingTests
         await using TestServer server = await TestServer.StartReadyAsync(("request-timeout", "10m"));
         using HttpResponseMessage granted = await server.Client.PostAsync("/v1/leases", Json("""{"ttl":"10m"}"""));
         string renew = $"/v1/leases/{(await OneNode.JsonAsync(granted))["id"]}/keepalive";
-        Seats[] seats = [TakeAll(server, "writes"), TakeAll(server, "reads"), TakeAll(server, "scans")];
+        ConcurrencyPermit[] seats = [TakeAll(server, "writes"), TakeAll(server, "reads"), TakeAll(server, "scans")];
         Task<HttpResponseMessage>[] waiting =
             [server.Client.PutAsync("/v1/kv/x", Json("x")), server.Client.GetAsync("/v1/kv"), server.Client.GetAsync("/v1/kv?consistency=stale")];
         await TestServer.UntilAsync(() => Task.FromResult(Levels(server).Sum(level => level.Load.Waiting) == 3), "all three requests are queued");
@@ -65,7 +65,7 @@ public sealed class FairQueuingTests
         await using TestServer server = await TestServer.StartReadyAsync();
         using EtcdCaller etcd = new(server.BaseAddress);
         long revision = await etcd.PutAsync("x", "old");
-        Seats seats = TakeAll(server, "scans");
+        ConcurrencyPermit seats = TakeAll(server, "scans");
         using AsyncDuplexStreamingCall<WatchRequest, WatchResponse> stream = etcd.Open(EtcdMethods.Watch);
         await stream.RequestStream.WriteAsync(new WatchRequest { CreateRequest = new() { Key = "x"u8.ToArray(), StartRevision = revision } });
         Assert.True((await EtcdCaller.NextAsync(stream)).Created);
@@ -84,8 +84,8 @@ public sealed class FairQueuingTests
     {
         await using TestServer server = await TestServer.StartReadyAsync(("request-timeout", "10m"));
         PriorityLevel scans = Levels(server).Single(level => level.Name == "scans");
-        Seats seats = TakeAll(server, "scans");
-        QueuedRequest filler = new(scans, new Flow("other", 1), cost: 1) { Bytes = (int)Math.Min(scans.MaxWaitingBytes, 1 << 30) };
+        ConcurrencyPermit seats = TakeAll(server, "scans");
+        QueuedRequest filler = new(scans, new RequestFlowId("other", 1), cost: 1) { Bytes = (int)Math.Min(scans.MaxWaitingBytes, 1 << 30) };
         filler.OnCompleted(() => filler.Seats.Release(isSample: false));
         Task<HttpResponseMessage> list = server.Client.GetAsync("/v1/kv");
         await TestServer.UntilAsync(() => Task.FromResult(scans.Load.Waiting == 2), "the list is queued");
@@ -106,7 +106,7 @@ public sealed class FairQueuingTests
         using EtcdCaller greedy = new(server.BaseAddress, sharesOneConnection: true);
         using EtcdCaller modest = new(server.BaseAddress);
         PriorityLevel writes = Levels(server).Single(level => level.Name == "writes");
-        Seats seats = TakeAll(server, "writes");
+        ConcurrencyPermit seats = TakeAll(server, "writes");
         List<Task> puts = [];
         while (await IsQueuedAsync(greedy))
         {
@@ -141,9 +141,9 @@ public sealed class FairQueuingTests
 
     private static IReadOnlyList<PriorityLevel> Levels(TestServer server) => server.Service<FairQueuing>().Levels;
 
-    private static Seats TakeAll(TestServer server, string level)
+    private static ConcurrencyPermit TakeAll(TestServer server, string level)
     {
-        Assert.True(Levels(server).Single(one => one.Name == level).TryTake(cost: 1_000_000, out Seats seats));
+        Assert.True(Levels(server).Single(one => one.Name == level).TryTake(cost: 1_000_000, out ConcurrencyPermit seats));
         return seats;
     }
 }

@@ -21,8 +21,8 @@ public sealed class RequestBodyBudgetTests : IDisposable
     [Fact]
     public void Value_StalledAfterAGoodStart_IsAborted()
     {
-        PendingBody stalled = Begin(client: 1, bytes: 100);
-        PendingBody slow = Begin(client: 1, bytes: 100);
+        PendingRequestBody stalled = Begin(client: 1, bytes: 100);
+        PendingRequestBody slow = Begin(client: 1, bytes: 100);
         _arriving.Advance(stalled, 1_000_000);
 
         for (int halfSeconds = 1; halfSeconds <= 20; halfSeconds++)
@@ -41,7 +41,7 @@ public sealed class RequestBodyBudgetTests : IDisposable
     [Fact]
     public void Value_ArrivingTooSlowly_IsAborted()
     {
-        PendingBody value = Begin(client: 1, bytes: 100);
+        PendingRequestBody value = Begin(client: 1, bytes: 100);
 
         for (int seconds = 1; seconds <= 5; seconds++)
         {
@@ -55,8 +55,8 @@ public sealed class RequestBodyBudgetTests : IDisposable
     [Fact]
     public void ProcessShortOfMemory_NewBodies_AreRefusedAndOthersContinue()
     {
-        PendingBody begun = Begin(client: 1, bytes: 100);
-        PendingBody newcomer = New(client: 1);
+        PendingRequestBody begun = Begin(client: 1, bytes: 100);
+        PendingRequestBody newcomer = New(client: 1);
         _isShortOfMemory = true;
 
         Assert.False(_arriving.TryReserve(newcomer, 100));
@@ -67,9 +67,9 @@ public sealed class RequestBodyBudgetTests : IDisposable
     [Fact]
     public void RequestBodyBudget_MemoryShort_SlowestIsAborted()
     {
-        PendingBody slowest = Begin(client: 1, bytes: 500);
-        PendingBody moving = Begin(client: 1, bytes: 500);
-        PendingBody newcomer = New(client: 1);
+        PendingRequestBody slowest = Begin(client: 1, bytes: 500);
+        PendingRequestBody moving = Begin(client: 1, bytes: 500);
+        PendingRequestBody newcomer = New(client: 1);
         Assert.False(_arriving.TryReserve(newcomer, 1));
 
         _time.Advance(TimeSpan.FromMilliseconds(199));
@@ -88,8 +88,8 @@ public sealed class RequestBodyBudgetTests : IDisposable
     [Fact]
     public void RequestBodyBudget_OneClientHoldsAll_IsAbortedForAnother()
     {
-        PendingBody[] greedy = [.. Enumerable.Range(0, 10).Select(_ => Begin(client: 1, bytes: 100))];
-        PendingBody[] modest = [.. Enumerable.Range(0, 7).Select(_ => New(client: 2))];
+        PendingRequestBody[] greedy = [.. Enumerable.Range(0, 10).Select(_ => Begin(client: 1, bytes: 100))];
+        PendingRequestBody[] modest = [.. Enumerable.Range(0, 7).Select(_ => New(client: 2))];
 
         int taken = modest.Count(value => _arriving.TryReserve(value, 100));
 
@@ -102,7 +102,7 @@ public sealed class RequestBodyBudgetTests : IDisposable
     [Fact]
     public void RequestBodyBudget_ValueEnded_FreesItsMemory()
     {
-        PendingBody value = Begin(client: 1, bytes: MaxBytes);
+        PendingRequestBody value = Begin(client: 1, bytes: MaxBytes);
         _arriving.Leave(value);
         _arriving.Leave(value);
         Assert.Equal(0, _arriving.Bytes);
@@ -120,18 +120,18 @@ public sealed class RequestBodyBudgetTests : IDisposable
     public void RequestBodyBudget_AnyMemory_UseAFixedShare(long memoryMebibytes, long mebibytes)
         => Assert.Equal(mebibytes << 20, RequestBodyBudget.MaxBytesFor(memoryMebibytes << 20));
 
-    private static PendingBody New(byte client)
+    private static PendingRequestBody New(byte client)
     {
-        PendingBody value = new();
+        PendingRequestBody value = new();
         value.Begin(new Pipe().Reader, new IPAddress([10, 0, 0, client]));
         return value;
     }
 
-    private static bool IsWoken(PendingBody value) => value.Reader.TryRead(out ReadResult result) && result.IsCanceled;
+    private static bool IsWoken(PendingRequestBody value) => value.Reader.TryRead(out ReadResult result) && result.IsCanceled;
 
-    private PendingBody Begin(byte client, int bytes)
+    private PendingRequestBody Begin(byte client, int bytes)
     {
-        PendingBody value = New(client);
+        PendingRequestBody value = New(client);
         Assert.True(_arriving.TryReserve(value, bytes));
         return value;
     }

@@ -100,7 +100,7 @@ public sealed class ClientTlsTests : IDisposable
             ApplicationProtocols = [SslApplicationProtocol.Http2],
         });
 
-        await Connections.FrameBudgetTests.AssertFloodIsClosedAsync(tls);
+        await Connections.Http2FrameRateLimiterTests.AssertFloodIsClosedAsync(tls);
     }
 
     [Fact]

@@ -13,7 +13,7 @@ namespace RaftStore.Server.Tests.Service;
 [Collection(OneNodeCollection.Name)]
 public sealed class KvServiceTests(OneNode node)
 {
-    private static readonly ServiceCall Call = new(default, RequiredPermission.Keys);
+    private static readonly ServiceCallContext Call = new(default, RequiredPermission.Keys);
 
     private readonly KvService _store = node.Server.Service<KvService>();
 
@@ -58,7 +58,7 @@ public sealed class KvServiceTests(OneNode node)
     [Fact]
     public async Task Call_DeadlinePassed_IsRefused()
     {
-        ServiceCall late = Call with { DeadlineMs = NowMs - 1 };
+        ServiceCallContext late = Call with { DeadlineMs = NowMs - 1 };
 
         Assert.Equal(ProblemType.NotProposed, (await _store.WriteAsync(late, new DeleteCommand("late"u8))).Problem?.Type);
         Assert.Equal(ProblemType.Timeout, (await _store.ReadAsync(late, default)).Problem?.Type);
@@ -67,7 +67,7 @@ public sealed class KvServiceTests(OneNode node)
     [Fact]
     public async Task Read_RevisionInTheFuture_TimesOutAtTheCallersDeadline()
     {
-        ServiceCall brief = Call with { DeadlineMs = NowMs + 50 };
+        ServiceCallContext brief = Call with { DeadlineMs = NowMs + 50 };
 
         ReadOutcome read = await _store.ReadAsync(brief, new ReadConstraints(IsStale: true, MinRevision: long.MaxValue));
 

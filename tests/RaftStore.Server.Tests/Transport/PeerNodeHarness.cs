@@ -57,7 +57,7 @@ internal sealed class PeerNodeHarness : IDisposable
 
     public static PeerLimits Limits { get; } = new() { SilenceTimeoutMs = 20_000, RedialMinMs = 5, RedialMaxMs = 50 };
 
-    public PeerMeter Meter { get; } = new();
+    public PeerCounterCollector Meter { get; } = new();
 
     /// <summary>What the connections logged.</summary>
     public LineLogger Log { get; } = new();

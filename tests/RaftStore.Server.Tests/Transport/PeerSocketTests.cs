@@ -80,7 +80,7 @@ public sealed class PeerSocketTests
     public void Receive_NothingArrives_TimesOut()
     {
         (PeerSocket sender, Socket receiver) = Pair();
-        using PeerSocket accepted = new(receiver, new PeerMeter());
+        using PeerSocket accepted = new(receiver, new PeerCounterCollector());
         using (sender)
         {
             Assert.Equal(-1, accepted.Receive(new byte[10], timeoutMs: 20));
@@ -94,7 +94,7 @@ public sealed class PeerSocketTests
     public void Dispose_WhileAnotherThreadReceives_EndsItsWait()
     {
         (PeerSocket sender, Socket receiver) = Pair();
-        using PeerSocket accepted = new(receiver, new PeerMeter());
+        using PeerSocket accepted = new(receiver, new PeerCounterCollector());
         using (sender)
         {
             int result = int.MinValue;
@@ -124,7 +124,7 @@ public sealed class PeerSocketTests
     {
         using Socket taken = new(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
         taken.Bind(new IPEndPoint(IPAddress.Loopback, 0));
-        PeerMeter meter = new();
+        PeerCounterCollector meter = new();
 
         SocketException e = Assert.Throws<SocketException>(() => PeerSocket.Connect((IPEndPoint)taken.LocalEndPoint!, 30_000, meter));
 
@@ -142,7 +142,7 @@ public sealed class PeerSocketTests
 
         listener.Bind(new IPEndPoint(IPAddress.Loopback, 0));
         listener.Listen();
-        PeerSocket sender = PeerSocket.Connect((IPEndPoint)listener.LocalEndPoint!, 30_000, new PeerMeter());
+        PeerSocket sender = PeerSocket.Connect((IPEndPoint)listener.LocalEndPoint!, 30_000, new PeerCounterCollector());
         Socket receiver = listener.Accept();
         receiver.ReceiveTimeout = 30_000;
         return (sender, receiver);

@@ -62,10 +62,10 @@ public sealed class ProbeClientTests
             await socket.ReceiveAsync(new byte[1]);
         });
 
-        PeerProbeResult wrong = await PeerProbeResult.AskAsync(Asker, web.LocalEndpoint.ToString()!, 10_000, new PeerSockets(new PeerMeter()));
+        PeerProbeResult wrong = await PeerProbeResult.AskAsync(Asker, web.LocalEndpoint.ToString()!, 10_000, new PeerSockets(new PeerCounterCollector()));
         await answering;
         web.Stop();
-        PeerProbeResult nobody = await PeerProbeResult.AskAsync(Asker, web.LocalEndpoint.ToString()!, 10_000, new PeerSockets(new PeerMeter()));
+        PeerProbeResult nobody = await PeerProbeResult.AskAsync(Asker, web.LocalEndpoint.ToString()!, 10_000, new PeerSockets(new PeerCounterCollector()));
 
         Assert.Null(wrong.Node);
         Assert.Contains("not those of a RaftStore peer", wrong.Error, StringComparison.Ordinal);

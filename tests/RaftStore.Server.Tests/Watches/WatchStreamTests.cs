@@ -62,7 +62,7 @@ public sealed class WatchStreamTests
     }
 
     private static async Task<WatchStream> WatchAsync(TestServer server, string key) => (await server.Service<WatchService>()
-        .WatchAsync(new ServiceCall(default, RequiredPermission.Keys), new WatchQuery(KeyRange.Only(EtcdCaller.Bytes(key))), after: null)).Stream!;
+        .WatchAsync(new ServiceCallContext(default, RequiredPermission.Keys), new WatchQuery(KeyRange.Only(EtcdCaller.Bytes(key))), after: null)).Stream!;
 
     private static async Task<List<WatchMessage>> ReadAsync(WatchStream watch, int count)
     {

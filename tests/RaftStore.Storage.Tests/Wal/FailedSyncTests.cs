@@ -44,7 +44,7 @@ public sealed class FailedSyncTests
                     markStepBytes: 1);
                 driver.Disk.DropCaches();
                 if (Record.Exception(
-                    () => TailRewriter.MakeDurable(driver.Disk, LogDriver.Directory, durable.Value.Position, scanned.End, scanned.Chain)) is { } refusal)
+                    () => LogTailRewriter.MakeDurable(driver.Disk, LogDriver.Directory, durable.Value.Position, scanned.End, scanned.Chain)) is { } refusal)
                 {
                     Assert.Contains("Start this node again", Assert.IsType<StorageIoException>(refusal).Message, StringComparison.Ordinal);
                     dropped++;

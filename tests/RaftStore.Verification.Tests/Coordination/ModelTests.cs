@@ -59,12 +59,12 @@ public sealed class ModelTests
 
     private static Lifetime Parse(string history) => new(1_000_000, [.. history.Split(", ").Select(request => CallOf(request.Split(' ', '-', '=')))]);
 
-    private static Call CallOf(string[] words)
+    private static CoordinationCall CallOf(string[] words)
     {
         int At(int index) => int.Parse(words[index], CultureInfo.InvariantCulture);
         int Named(string name) => words.Contains(name) ? At(Array.IndexOf(words, name) + 1) : 0;
         CallOutcome outcome = Enum.TryParse(words.ElementAtOrDefault(3), out CallOutcome told) ? told : CallOutcome.Done;
-        return new Call(Enum.Parse<CallKind>(words[0]), outcome, "n1", SentUs: At(1) * 1000, CompletedUs: At(2) * 1000)
+        return new CoordinationCall(Enum.Parse<CallKind>(words[0]), outcome, "n1", SentUs: At(1) * 1000, CompletedUs: At(2) * 1000)
         {
             Keys = Named("keys"),
             Sequence = Named("n"),

@@ -14,9 +14,9 @@ public sealed class QuotaModelTests
     [InlineData(null, CallOutcome.Unknown, 100, 100)]
     public void Check_WriteThatAReadSaw_IsJudged(string? violation, CallOutcome outcome, int? reportedBytes, int listedBytes)
     {
-        Call read = new(CallKind.Read, CallOutcome.Done, "n1", 2, 3) { Quota = new QuotaReading(reportedBytes, listedBytes, [7]) };
-        Call write = new(CallKind.Write, outcome, "n2", 1, 4) { Sequence = 7 };
-        Call unseen = new(CallKind.Write, CallOutcome.Gone, "n3", 0, 1) { Sequence = 8 };
+        CoordinationCall read = new(CallKind.Read, CallOutcome.Done, "n1", 2, 3) { Quota = new QuotaUsageObservation(reportedBytes, listedBytes, [7]) };
+        CoordinationCall write = new(CallKind.Write, outcome, "n2", 1, 4) { Sequence = 7 };
+        CoordinationCall unseen = new(CallKind.Write, CallOutcome.Gone, "n3", 0, 1) { Sequence = 8 };
 
         Assert.Equal(violation, QuotaModel.Check(maxBytes: 100, [read, write, unseen]).SingleOrDefault()?.Title);
     }

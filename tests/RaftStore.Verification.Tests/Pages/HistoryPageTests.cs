@@ -64,7 +64,7 @@ public sealed class HistoryPageTests
     [Fact]
     public void Drawing_AnyHistory_IsWellFormedAndComplete()
     {
-        XElement svg = XElement.Parse(HistoryDrawing.Svg(Check(Stale).Violations[0], Stale, 1_000_000));
+        XElement svg = XElement.Parse(HistoryDiagram.Svg(Check(Stale).Violations[0], Stale, 1_000_000));
         double width = (double)svg.Attribute("width")!;
         double height = (double)svg.Attribute("height")!;
         XElement[] bars = [.. svg.Descendants("rect").Where(rect => rect.Attribute("class")!.Value.StartsWith("bar", StringComparison.Ordinal))];

@@ -6,8 +6,8 @@ namespace RaftStore.Kv.Commands.Transactions;
 /// it. Deletes may overlap each other. The two branches may change the same key, because only one branch is executed.</summary>
 internal sealed class ChangedKeys(int expectedPuts)
 {
-    private readonly List<(ReadOnlyMemory<byte> Key, BranchNode Branch)> _puts = new(expectedPuts);
-    private readonly List<(KeyRange Range, BranchNode Branch)> _deletes = [];
+    private readonly List<(ReadOnlyMemory<byte> Key, TransactionBranchNode Branch)> _puts = new(expectedPuts);
+    private readonly List<(KeyRange Range, TransactionBranchNode Branch)> _deletes = [];
 
     /// <summary>Returns the error, or null. O(n log n), unless many operations name the same key.</summary>
     internal static string? Check(TransactionPlan plan)
@@ -20,7 +20,7 @@ internal sealed class ChangedKeys(int expectedPuts)
     }
 
     /// <summary>A fast path for the usual case: keys with distinct hashes are distinct, so no sorting is needed.</summary>
-    private static bool HaveDistinctHashes(ReadOnlySpan<(ReadOnlyMemory<byte> Key, BranchNode Branch)> puts)
+    private static bool HaveDistinctHashes(ReadOnlySpan<(ReadOnlyMemory<byte> Key, TransactionBranchNode Branch)> puts)
     {
         Span<ulong> hashes = stackalloc ulong[puts.Length];
         for (int i = 0; i < puts.Length; i++)
@@ -35,13 +35,13 @@ internal sealed class ChangedKeys(int expectedPuts)
         return true;
     }
 
-    private void Add(TransactionPlan plan, BranchNode? parent)
+    private void Add(TransactionPlan plan, TransactionBranchNode? parent)
     {
-        Add(plan.Success, new BranchNode(plan, parent));
-        Add(plan.Failure, new BranchNode(plan, parent));
+        Add(plan.Success, new TransactionBranchNode(plan, parent));
+        Add(plan.Failure, new TransactionBranchNode(plan, parent));
     }
 
-    private void Add(PlannedOperation[] operations, BranchNode branch)
+    private void Add(PlannedOperation[] operations, TransactionBranchNode branch)
     {
         foreach ((ReadOnlyMemory<byte> command, TransactionPlan? nested) in operations)
         {
@@ -66,7 +66,7 @@ internal sealed class ChangedKeys(int expectedPuts)
 
     private ReadOnlyMemory<byte>? FindConflict()
     {
-        Span<(ReadOnlyMemory<byte> Key, BranchNode Branch)> puts = CollectionsMarshal.AsSpan(_puts);
+        Span<(ReadOnlyMemory<byte> Key, TransactionBranchNode Branch)> puts = CollectionsMarshal.AsSpan(_puts);
         if (_deletes.Count == 0 && HaveDistinctHashes(puts))
         {
             return null;
@@ -84,7 +84,7 @@ internal sealed class ChangedKeys(int expectedPuts)
             }
         }
 
-        foreach ((KeyRange range, BranchNode branch) in _deletes)
+        foreach ((KeyRange range, TransactionBranchNode branch) in _deletes)
         {
             for (int i = ~puts.BinarySearch(new RangeStartComparable(range)); i < puts.Length && range.Contains(puts[i].Key.Span); i++)
             {
@@ -99,24 +99,24 @@ internal sealed class ChangedKeys(int expectedPuts)
     }
 
     /// <summary>A binary search target that finds the first key at or after the range's start.</summary>
-    private readonly struct RangeStartComparable(KeyRange range) : IComparable<(ReadOnlyMemory<byte> Key, BranchNode Branch)>
+    private readonly struct RangeStartComparable(KeyRange range) : IComparable<(ReadOnlyMemory<byte> Key, TransactionBranchNode Branch)>
     {
-        public int CompareTo((ReadOnlyMemory<byte> Key, BranchNode Branch) other) => range.Start.Span.SequenceCompareTo(other.Key.Span) > 0 ? 1 : -1;
+        public int CompareTo((ReadOnlyMemory<byte> Key, TransactionBranchNode Branch) other) => range.Start.Span.SequenceCompareTo(other.Key.Span) > 0 ? 1 : -1;
     }
 
     /// <summary>One of the two branches of a transaction.</summary>
-    private sealed class BranchNode(TransactionPlan plan, BranchNode? parent)
+    private sealed class TransactionBranchNode(TransactionPlan plan, TransactionBranchNode? parent)
     {
         private TransactionPlan Plan => plan;
 
-        private BranchNode? Parent => parent;
+        private TransactionBranchNode? Parent => parent;
 
         private int Depth { get; } = (parent?.Depth ?? 0) + 1;
 
         /// <summary>True if the two branches are mutually exclusive.</summary>
-        internal bool Excludes(BranchNode other)
+        internal bool Excludes(TransactionBranchNode other)
         {
-            for (BranchNode own = this; own != other; (own, other) = own.Depth > other.Depth ? (own.Parent!, other) : (own, other.Parent!))
+            for (TransactionBranchNode own = this; own != other; (own, other) = own.Depth > other.Depth ? (own.Parent!, other) : (own, other.Parent!))
             {
                 if (ReferenceEquals(own.Plan, other.Plan))
                 {

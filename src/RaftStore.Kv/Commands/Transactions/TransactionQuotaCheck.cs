@@ -9,12 +9,12 @@ namespace RaftStore.Kv.Commands.Transactions;
 /// same key.</summary>
 internal sealed class TransactionQuotaCheck(KvState state)
 {
-    private static readonly Comparer<WrittenKey> KeyOrder = Comparer<WrittenKey>.Create((left, right) => left.Key.Span.SequenceCompareTo(right.Key.Span));
+    private static readonly Comparer<KeySizeChange> KeyOrder = Comparer<KeySizeChange>.Create((left, right) => left.Key.Span.SequenceCompareTo(right.Key.Span));
 
     private static readonly Comparer<QuotaTable.Meter> InnermostFirst = Comparer<QuotaTable.Meter>.Create((left, right) => right.Position - left.Position);
 
     /// <summary>The puts to keys under a quota. A put is removed if a later operation overwrites or deletes its key.</summary>
-    private readonly SortedSet<WrittenKey> _puts = new(KeyOrder);
+    private readonly SortedSet<KeySizeChange> _puts = new(KeyOrder);
     private readonly List<KeyRange> _deletes = [];
 
     /// <summary>After <see cref="Check"/>: the quota that the transaction would exceed, or null.</summary>
@@ -25,17 +25,17 @@ internal sealed class TransactionQuotaCheck(KvState state)
     {
         Add(branch);
         RangeSet deleted = new(_deletes);
-        foreach ((QuotaTable.Meter meter, QuotaGrowth ofPuts) in GrowthOfPuts(deleted))
+        foreach ((QuotaTable.Meter meter, QuotaUsageDelta ofPuts) in GrowthOfPuts(deleted))
         {
             if (meter.Allows(ofPuts))
             {
                 continue;
             }
 
-            QuotaGrowth growth = ofPuts;
+            QuotaUsageDelta growth = ofPuts;
             ItemVisitor subtract = (in KvItemSpan item) =>
             {
-                growth += QuotaGrowth.Of(item.Length, bytesAfter: 0);
+                growth += QuotaUsageDelta.Of(item.Length, bytesAfter: 0);
                 return true;
             };
 
@@ -57,12 +57,12 @@ internal sealed class TransactionQuotaCheck(KvState state)
     }
 
     /// <summary>The usage that the puts add to each quota. A key that is deleted and put again counts as new; the caller subtracts its old size.</summary>
-    private SortedDictionary<QuotaTable.Meter, QuotaGrowth> GrowthOfPuts(RangeSet deleted)
+    private SortedDictionary<QuotaTable.Meter, QuotaUsageDelta> GrowthOfPuts(RangeSet deleted)
     {
-        SortedDictionary<QuotaTable.Meter, QuotaGrowth> sums = new(InnermostFirst);
-        foreach (WrittenKey put in _puts)
+        SortedDictionary<QuotaTable.Meter, QuotaUsageDelta> sums = new(InnermostFirst);
+        foreach (KeySizeChange put in _puts)
         {
-            QuotaGrowth growth = QuotaGrowth.Of(deleted.Contains(put.Key.Span) ? 0 : put.BytesBefore, put.BytesAfter);
+            QuotaUsageDelta growth = QuotaUsageDelta.Of(deleted.Contains(put.Key.Span) ? 0 : put.BytesBefore, put.BytesAfter);
             for (QuotaTable.Meter? meter = state.Quotas.Innermost(put.Key.Span); meter is not null; meter = meter.Outer)
             {
                 sums[meter] = sums.GetValueOrDefault(meter) + growth;
@@ -84,7 +84,7 @@ internal sealed class TransactionQuotaCheck(KvState state)
             else if (CommandLayout.TryRead(command.Span, out PutCommand put) && state.Quotas.Innermost(put.Key) is not null)
             {
                 int bytesBefore = state.Versions.Find(put.Key, branch.LikelyLeaves?[i]).Live?.StoredBytes ?? 0;
-                WrittenKey written = new(PutCommand.KeyOf(command), bytesBefore, put.BytesAfter(bytesBefore));
+                KeySizeChange written = new(PutCommand.KeyOf(command), bytesBefore, put.BytesAfter(bytesBefore));
                 _puts.Remove(written);
                 _puts.Add(written);
             }
@@ -102,7 +102,7 @@ internal sealed class TransactionQuotaCheck(KvState state)
     private void AddDelete(KeyRange range)
     {
         _deletes.Add(range);
-        WrittenKey start = new(range.Start, 0, 0);
+        KeySizeChange start = new(range.Start, 0, 0);
         while (_puts.Count > 0 && KeyOrder.Compare(start, _puts.Max) <= 0 && _puts.GetViewBetween(start, _puts.Max).Min is var first
             && range.Contains(first.Key.Span))
         {
@@ -111,5 +111,5 @@ internal sealed class TransactionQuotaCheck(KvState state)
     }
 
     /// <summary>A key, and the size of its key and value before and after the transaction.</summary>
-    private readonly record struct WrittenKey(ReadOnlyMemory<byte> Key, int BytesBefore, int BytesAfter);
+    private readonly record struct KeySizeChange(ReadOnlyMemory<byte> Key, int BytesBefore, int BytesAfter);
 }

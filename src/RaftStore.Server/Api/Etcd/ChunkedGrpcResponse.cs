@@ -6,7 +6,8 @@ using RaftStore.Server.Middleware;
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>Sends one gRPC message in chunks, as fast as the client reads. The gRPC library would buffer the whole message outside the memory budget.</summary>
-/// <remarks>Protobuf allows fields in any order. So the serializer's output is sent first, followed by the message's <see cref="DeferredItems"/>.</remarks>
+/// <remarks>Protobuf allows fields in any order. So the serializer's output is sent first, followed by the message's
+/// <see cref="DeferredKeyValueList"/>.</remarks>
 internal sealed class ChunkedGrpcResponse
 {
     /// <summary>The size of gRPC's message prefix: a compression flag and the message's length.</summary>
@@ -15,7 +16,7 @@ internal sealed class ChunkedGrpcResponse
     private readonly ArrayBufferWriter<byte> _scratch = new();
 
     /// <summary>The parts of the message. Each part is either encoded bytes, or deferred items with their field number.</summary>
-    private readonly List<(ReadOnlyMemory<byte> Bytes, DeferredItems? Items, int Field)> _parts = [];
+    private readonly List<(ReadOnlyMemory<byte> Bytes, DeferredKeyValueList? Items, int Field)> _parts = [];
 
     private long _length;
 
@@ -36,7 +37,7 @@ internal sealed class ChunkedGrpcResponse
         prefix[0] = 0;
         BinaryPrimitives.WriteUInt32BigEndian(prefix[1..], (uint)message._length);
         chunk.Advance(PrefixBytes);
-        foreach ((ReadOnlyMemory<byte> bytes, DeferredItems? items, int field) in message._parts)
+        foreach ((ReadOnlyMemory<byte> bytes, DeferredKeyValueList? items, int field) in message._parts)
         {
             if (bytes.Length > ResponseMemoryLimiter.ChunkBytes)
             {
@@ -49,7 +50,7 @@ internal sealed class ChunkedGrpcResponse
             while (items?.WriteChunk(chunk, field) == false || chunk.WrittenCount >= ResponseMemoryLimiter.ChunkBytes)
             {
                 await FlushAsync(context, chunk);
-                await context.NextTurn();
+                await context.NextTimeSlice();
             }
         }
 
@@ -82,7 +83,7 @@ internal sealed class ChunkedGrpcResponse
         if (response is not TxnResponse { Responses: { } operations } transaction)
         {
             AddBytes(EtcdMarshaller<T>.Encode(response, _scratch));
-            foreach (DeferredItems items in DeferredItems.In(response))
+            foreach (DeferredKeyValueList items in DeferredKeyValueList.In(response))
             {
                 _parts.Add((default, items, response is RangeResponse ? 2 : 3));
                 _length += items.EncodedBytes;
@@ -116,8 +117,8 @@ internal sealed class ChunkedGrpcResponse
         (int position, long before) = (_parts.Count, _length);
         _parts.Add(default);
         addMessage();
-        byte[] header = new byte[1 + DeferredItems.LengthOf(_length - before)];
-        DeferredItems.WriteField(header, field, _length - before, isLength: true);
+        byte[] header = new byte[1 + DeferredKeyValueList.LengthOf(_length - before)];
+        DeferredKeyValueList.WriteField(header, field, _length - before, isLength: true);
         _parts[position] = (header, null, 0);
         _length += header.Length;
     }

@@ -3,11 +3,11 @@ namespace RaftStore.Server.Api.Etcd;
 /// <summary>The context of one call to etcd's API, over gRPC or JSON.</summary>
 /// <param name="Service">The caller, and the permission that the method requires.</param>
 /// <param name="Cancelled">Cancelled when the client disconnects.</param>
-internal readonly record struct EtcdCall(ServiceCall Service, CancellationToken Cancelled)
+internal readonly record struct EtcdCall(ServiceCallContext Service, CancellationToken Cancelled)
 {
     /// <summary>The context for calls to the services. As in etcd, streams survive a password change, and calls wait for a leader.</summary>
-    public ServiceCall Service { get; init; } = Service with { Caller = Service.Caller with { SurvivesPasswordChange = true }, WaitsForLeader = true };
+    public ServiceCallContext Service { get; init; } = Service with { Caller = Service.Caller with { SurvivesPasswordChange = true }, WaitsForLeader = true };
 
-    /// <summary>The HTTP request, or null for an internal call. The response to an internal call must not contain <see cref="DeferredItems"/>.</summary>
+    /// <summary>The HTTP request, or null for an internal call. The response to an internal call must not contain <see cref="DeferredKeyValueList"/>.</summary>
     public HttpContext? Http { get; init; }
 }

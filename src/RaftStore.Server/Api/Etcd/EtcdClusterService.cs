@@ -36,7 +36,7 @@ internal sealed class EtcdClusterService(NodeService node, KvService store, Memb
         }
 
         NewMember added = new(peer, peer, Client: null, AutoPromote: !request.IsLearner, Instance: 0);
-        MemberOutcome outcome = await members.AddAsync(call.Service, added, NodeId.None, force: true);
+        MemberChangeOutcome outcome = await members.AddAsync(call.Service, added, NodeId.None, force: true);
         Throw(outcome);
         return new MemberAddResponse
         {
@@ -63,13 +63,13 @@ internal sealed class EtcdClusterService(NodeService node, KvService store, Memb
             throw EtcdErrors.Precondition("can only promote a learner member, not a read replica");
         }
 
-        MemberOutcome outcome = node.Members.IsLearner(id)
+        MemberChangeOutcome outcome = node.Members.IsLearner(id)
             ? await members.PromoteAsync(call.Service, id) : throw EtcdErrors.Precondition("can only promote a learner member");
         return outcome.Outcome.Result == Node.AdminResult.NotCaughtUp
             ? throw EtcdErrors.Precondition("can only promote a learner member which is in sync with leader") : ToResponse(Throw(outcome));
     }
 
-    private static Configuration Throw(in MemberOutcome outcome) => outcome.Problem is { } refused ? throw EtcdErrors.Of(refused) : outcome.Members;
+    private static Configuration Throw(in MemberChangeOutcome outcome) => outcome.Problem is { } refused ? throw EtcdErrors.Of(refused) : outcome.Members;
 
     private static string ToAddress(List<string>? urls) =>
         urls is [var url, ..] && Uri.TryCreate(url, UriKind.Absolute, out Uri? peer) && peer is { Port: > 0, Host.Length: > 0 }

@@ -33,7 +33,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
                 }
 
                 // Move to the thread pool, because copying and sending the items would block the event loop.
-                await fairness.NextTurn(call.Service.Caller);
+                await fairness.NextTimeSlice(call.Service.Caller);
             }
 
             return response = await ReadAsync(call, reader.Read(query), store) with { Header = header };
@@ -50,7 +50,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
         RangeQuery query = EtcdMessages.ToQuery(request);
         if (!(query with { Revision = 0 }).IsSimple)
         {
-            string what = query is { Order: ItemOrder.Key, IsDescending: false } ? "revision filters" : "custom sort orders";
+            string what = query is { Order: RangeSortOrder.Key, IsDescending: false } ? "revision filters" : "custom sort orders";
             throw new RpcException(new Status(StatusCode.Unimplemented, $"RangeStream does not support {what}"));
         }
 
@@ -67,7 +67,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
             if (bytes >= ResponseMemoryLimiter.ChunkBytes)
             {
                 await responses.WriteAsync(new RangeStreamResponse { RangeResponse = new RangeResponse { Kvs = chunk } }, call.Cancelled);
-                await fairness.NextTurn(call.Service.Caller);
+                await fairness.NextTimeSlice(call.Service.Caller);
                 (chunk, bytes) = (store.MayStillRead(call.Service, query.Range) ? [] : throw new AccessDeniedException(isAuthenticated: true), 0);
             }
 
@@ -138,7 +138,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
     /// <summary>The response to a query, without its header.</summary>
     public static async ValueTask<RangeResponse> ReadAsync(EtcdCall call, RangeCursor cursor, KvService store)
     {
-        (List<KeyValue> items, bool more) = await DeferredItems.ReadAsync(call, cursor, store.Responses);
+        (List<KeyValue> items, bool more) = await DeferredKeyValueList.ReadAsync(call, cursor, store.Responses);
         return new RangeResponse { Kvs = items, More = more, Count = cursor.Count() };
     }
 
@@ -173,7 +173,7 @@ internal sealed class EtcdKvService(NodeService node, KvService store, FairQueui
     /// <summary>Releases the reader. If the response has deferred items, the release is delayed until the request ends.</summary>
     private static void Release(EtcdCall call, KvReader? reader, object? response)
     {
-        if (reader is not null && DeferredItems.In(response).Any())
+        if (reader is not null && DeferredKeyValueList.In(response).Any())
         {
             call.Http!.Response.RegisterForDispose(reader);
         }

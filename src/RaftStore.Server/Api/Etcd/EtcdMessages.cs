@@ -52,7 +52,7 @@ internal static class EtcdMessages
         KeysOnly = request.KeysOnly,
         CountOnly = request.CountOnly,
         Order = Enum.IsDefined(request.SortTarget) && Enum.IsDefined(request.SortOrder)
-            ? (ItemOrder)request.SortTarget : throw EtcdErrors.Invalid("invalid sort option"),
+            ? (RangeSortOrder)request.SortTarget : throw EtcdErrors.Invalid("invalid sort option"),
         IsDescending = request.SortOrder == SortOrder.Descend,
         Created = new RevisionBounds(request.MinCreateRevision, request.MaxCreateRevision),
         Modified = new RevisionBounds(request.MinModRevision, request.MaxModRevision),

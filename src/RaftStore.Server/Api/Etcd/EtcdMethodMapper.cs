@@ -50,7 +50,7 @@ internal sealed class EtcdMethodMapper(EtcdInterceptor interceptor, JsonGateway 
         where TResponse : class => Add(permission, new EtcdMethod(
             method, jsonPaths,
             (context, request) => gateway.StreamAsync<TRequest, TResponse>(
-                context, request, (call, requests, responses) => handler(call, new ListReader<TRequest>(requests), responses)),
+                context, request, (call, requests, responses) => handler(call, new ListStreamReader<TRequest>(requests), responses)),
             (grpc, metadata) => grpc.AddDuplexStreamingMethod(
                 memory.LimitDecoding(method), metadata,
                 (_, requests, responses, context) => StreamAsync(context, call => handler(call, requests, responses)))));
@@ -75,7 +75,7 @@ internal sealed class EtcdMethodMapper(EtcdInterceptor interceptor, JsonGateway 
                 ApiRequest request = ApiRequest.Of(context);
                 if (request.Permission != RequiredPermission.None)
                 {
-                    context.Features.Get<FrameBudget>()?.NoteGrpcCall();
+                    context.Features.Get<Http2FrameRateLimiter>()?.NoteGrpcCall();
                 }
 
                 memory.LimitRequest(context, request.IsPublic);
@@ -132,7 +132,7 @@ internal sealed class EtcdMethodMapper(EtcdInterceptor interceptor, JsonGateway 
         interceptor.RunStreamAsync(context.GetHttpContext(), CallOf(context.GetHttpContext(), context.CancellationToken), handler);
 
     /// <summary>Presents the messages of a JSON request as a stream.</summary>
-    private sealed class ListReader<T>(List<T> messages) : IAsyncStreamReader<T>
+    private sealed class ListStreamReader<T>(List<T> messages) : IAsyncStreamReader<T>
     {
         private int _index = -1;
 

@@ -34,7 +34,7 @@ internal sealed class EtcdTxnService(NodeService node, KvService store, MessageM
     public static async ValueTask<DeleteRangeResponse> ToDeleteResponseAsync(EtcdCall call, KvResult result, KvReader? reader, KvService store) => new()
     {
         Deleted = result.Deleted,
-        PrevKvs = result.Deferred is { } query ? (await DeferredItems.ReadAsync(call, reader!.Read(query), store.Responses)).Items : ItemsOf(result),
+        PrevKvs = result.Deferred is { } query ? (await DeferredKeyValueList.ReadAsync(call, reader!.Read(query), store.Responses)).Items : ItemsOf(result),
     };
 
     private static List<KeyValue> ItemsOf(in KvResult result)

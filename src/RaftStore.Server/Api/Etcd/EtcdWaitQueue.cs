@@ -27,7 +27,7 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
     /// <summary>Adds an idempotency key that is derived from the queue key. Calls with the same name and lease share one queue key, so one call may try to
     /// delete it (<see cref="TryLeaveAsync"/>) while another pins it (<see cref="PinAsync"/>). Both writes use this idempotency key, so the store applies only
     /// the first.</summary>
-    private static ServiceCall Idempotent(EtcdCall call, KeyValue own) => call.Service with
+    private static ServiceCallContext Idempotent(EtcdCall call, KeyValue own) => call.Service with
     {
         Caller = Caller.Cluster,
         Guard = new WriteGuard(FormattableString.Invariant($"queue-{own.CreateRevision}-{XxHash64.HashToUInt64(own.Key.Span):x}"), 0, Lock: null, 0),
@@ -151,7 +151,7 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
     /// <param name="isCreator">False if an earlier call created the key. In that case the key is not deleted if it is first in the queue, because the earlier
     /// call may hold the lock.</param>
     /// <returns>False if the cluster did not respond.</returns>
-    private async Task<bool> TryLeaveAsync(ServiceCall once, KeyRange queue, KeyValue own, bool isCreator)
+    private async Task<bool> TryLeaveAsync(ServiceCallContext once, KeyRange queue, KeyValue own, bool isCreator)
     {
         (KvOperations delete, KvOperations unlessOldest) = (new(), new());
         delete.Delete(new DeleteCommand(own.Key.Span));

@@ -84,14 +84,15 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
         return body.WrittenMemory;
     }
 
-    /// <summary>Writes a response only as fast as the client reads. A transaction's operations and <see cref="DeferredItems"/> are written last.</summary>
+    /// <summary>Writes a response only as fast as the client reads. A transaction's operations and <see cref="DeferredKeyValueList"/> are written
+    /// last.</summary>
     private static async Task WriteLongAsync<T>(HttpResponse http, T response)
     {
         if (response is TxnResponse { Responses: [_, ..] operations } transaction)
         {
             await WriteListAsync(http, Encode(transaction with { Responses = null }), "responses", operations, operation => WriteAsync(http, operation));
         }
-        else if (DeferredItems.In(response).FirstOrDefault() is { } deferred)
+        else if (DeferredKeyValueList.In(response).FirstOrDefault() is { } deferred)
         {
             await WriteListAsync(http, Encode(response), response is RangeResponse ? "kvs" : "prev_kvs", deferred.Items(), item =>
             {
@@ -132,7 +133,7 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
         {
             http.BodyWriter.Write(i == 0 ? ""u8 : ","u8);
             await write(element);
-            if (!await http.SendInTurnsAsync())
+            if (!await http.SendAndYieldAsync())
             {
                 throw new OperationCanceledException();
             }
@@ -148,7 +149,7 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
     {
         using BodyBuffer body = bodies.NewBuffer();
         if ((await bodies.ReadAsync(context, request.IsPublic ? PublicLimit : request.Policy, body) ?? memory.CheckDecoding(body.Bytes.Span)
-            ?? await request.TurnToParseAsync(body.Bytes.Length)) is { } refused)
+            ?? await request.WaitToParseAsync(body.Bytes.Length)) is { } refused)
         {
             return (null, refused);
         }

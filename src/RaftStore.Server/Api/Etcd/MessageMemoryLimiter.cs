@@ -93,7 +93,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
     public async ValueTask<bool> HoldAsync<T>(HttpContext context, T response, bool isJson)
     {
         long heldBytes = SizeOf(response);
-        DeferredItems[] deferred = response is PutResponse ? [] : [.. DeferredItems.In(response)];
+        DeferredKeyValueList[] deferred = response is PutResponse ? [] : [.. DeferredKeyValueList.In(response)];
         if (heldBytes <= FreeBytes && deferred.Length == 0)
         {
             return false;

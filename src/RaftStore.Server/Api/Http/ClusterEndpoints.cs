@@ -34,7 +34,7 @@ internal sealed class ClusterEndpoints(
 
         ClusterView view = await host.DescribeClusterAsync();
         string? leader = view.Members.FirstOrDefault(member => !view.Leader.IsNone && member.Member.Id == view.Leader)?.Member.Name;
-        ZoneTolerance zones = new(Voters(member => !member.IsOutgoing), Voters(member => !member.IsIncoming));
+        ZoneFailureTolerance zones = new(Voters(member => !member.IsOutgoing), Voters(member => !member.IsIncoming));
         HashSet<NodeId> healthy = [.. view.Members.Where(member => IsHealthy(view, member)).Select(member => member.Member.Id)];
         Func<NodeId, bool>? isUp = view.FromLeader ? healthy.Contains : null;
         return common.WriteJson(context.Response, new ClusterStatus(host.Cluster.ToString(), leader, view.Term, view.CommitIndex)
@@ -84,7 +84,7 @@ internal sealed class ClusterEndpoints(
 
         // Exact totals would reveal when another user creates a key, and how long the value is.
         bool showsTotals = view is not null
-            && Authorizer.Check(new ServiceCall(request.Call.Caller, RequiredPermission.Metrics), view.Table<AuthView>()) is null;
+            && Authorizer.Check(new ServiceCallContext(request.Call.Caller, RequiredPermission.Metrics), view.Table<AuthView>()) is null;
         Contracts.NodeStatus body = Describe(status, hash, showsTotals);
         return common.WriteJson(context.Response, view is null ? body : WithStore(body, view, showsTotals), view?.Revision ?? 0);
     }

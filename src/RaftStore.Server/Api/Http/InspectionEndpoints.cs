@@ -9,7 +9,7 @@ namespace RaftStore.Server.Api.Http;
 
 /// <summary>Overviews for operators and the dashboard: prefixes, locks, traffic and events.</summary>
 internal sealed class InspectionEndpoints(
-    KvService store, NodeService node, PrefixService prefixes, TrafficSampler traffic, BodyReader bodies, CommonHeaders common)
+    KvService store, NodeService node, KeyTreeService prefixes, TrafficSampler traffic, BodyReader bodies, CommonHeaders common)
 {
     private const KvParameters ForPrefix = KvParameters.Prefix | KvParameters.Consistency;
     private const int DefaultLimit = 100;
@@ -25,7 +25,7 @@ internal sealed class InspectionEndpoints(
             }
 
             long keys = reader.Read(new RangeQuery(query.Range)).Count();
-            List<PrefixNode> entries = PrefixService.List(reader, query.Prefix ?? [], Base64Url.DecodeFromChars(query.Cursor), query.Limit, out byte[]? next);
+            List<PrefixNode> entries = KeyTreeService.List(reader, query.Prefix ?? [], Base64Url.DecodeFromChars(query.Cursor), query.Limit, out byte[]? next);
             PrefixPage page = new(reader.View.Revision, keys, [.. entries.Select(Describe)], next is null ? null : Base64Url.EncodeToString(next));
             return new(common.WriteJson(context.Response, page, page.Revision));
         });

@@ -28,7 +28,7 @@ internal static class JsonBody
     {
         using BodyBuffer buffer = bodies.NewBuffer();
         T body = default!;
-        Problem? problem = await bodies.ReadJsonAsync(context, request.Policy, buffer) ?? await request.TurnToParseAsync(buffer.Bytes.Length);
+        Problem? problem = await bodies.ReadJsonAsync(context, request.Policy, buffer) ?? await request.WaitToParseAsync(buffer.Bytes.Length);
         problem ??= Parse(buffer.Bytes.Span, out body, limits);
         return (body, problem);
     }

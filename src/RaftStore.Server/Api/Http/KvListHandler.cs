@@ -113,7 +113,7 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
         foreach ((int i, KvItem item) in items.Items().Take(page.Items).Index())
         {
             writer.Write(i == 0 ? ""u8 : ","u8);
-            if (!await writer.WriteItemAsync(item, request.KeysOnly, request.Utf8) || !await context.Response.SendInTurnsAsync())
+            if (!await writer.WriteItemAsync(item, request.KeysOnly, request.Utf8) || !await context.Response.SendAndYieldAsync())
             {
                 return null;
             }
@@ -146,7 +146,7 @@ internal sealed class KvListHandler(KvService store, CommonHeaders common)
                     break;
                 }
 
-                if (!await writer.WriteItemAsync(item, request.KeysOnly, request.Utf8) || !await context.Response.SendInTurnsAsync())
+                if (!await writer.WriteItemAsync(item, request.KeysOnly, request.Utf8) || !await context.Response.SendAndYieldAsync())
                 {
                     break;
                 }

@@ -45,7 +45,7 @@ internal sealed class KvReadHandler(KvService store, CommonHeaders common)
         if (valueBytes > SliceBytes)
         {
             // Move to the thread pool, because copying and sending a long value would block the I/O thread or the event loop.
-            await context.NextTurn();
+            await context.NextTimeSlice();
             if ((SlowClientLimiter.Check(context) ?? await store.Responses.HoldAsync(context, valueBytes)) is { } overloaded)
             {
                 return overloaded;

@@ -20,7 +20,7 @@ internal sealed class KvRequest(BodyBuffer body, Action<KvRequest>? returnToPool
     public ApiRequest Received { get; set; } = null!;
 
     /// <summary>The caller and the permission that the request needs.</summary>
-    public ServiceCall Call => Received.Call;
+    public ServiceCallContext Call => Received.Call;
 
     /// <summary>The parameters in the query.</summary>
     public KvParameters Given { get; set; }

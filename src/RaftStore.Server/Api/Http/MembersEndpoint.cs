@@ -59,7 +59,7 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
             return unknown;
         }
 
-        MemberOutcome outcome = await members.RepairAsync(request.Call, id, trustsState);
+        MemberChangeOutcome outcome = await members.RepairAsync(request.Call, id, trustsState);
         if (outcome.Problem is not null)
         {
             return outcome.Problem;
@@ -88,7 +88,7 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
             return refused;
         }
 
-        MemberOutcome outcome = await members.TransferAsync(request.Call, to);
+        MemberChangeOutcome outcome = await members.TransferAsync(request.Call, to);
         if (outcome.Problem is not null)
         {
             return outcome.Problem;
@@ -118,7 +118,7 @@ internal sealed class MembersEndpoint(NodeService host, MemberService members, B
             ? members.JoinAsync(request.Call, added, body.Rejoin == true, force) : members.AddAsync(request.Call, added, replaces, force)));
     }
 
-    private Problem? Respond(HttpContext context, MemberOutcome outcome) =>
+    private Problem? Respond(HttpContext context, MemberChangeOutcome outcome) =>
         outcome.Problem
         ?? common.WriteJson(context.Response, MembersJson.From(host.Cluster, outcome.Members, outcome.Outcome.Member) with { Warning = outcome.Warning });
 }

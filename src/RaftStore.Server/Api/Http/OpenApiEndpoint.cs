@@ -65,7 +65,7 @@ internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders c
 
     /// <summary>Registers the generator. Schemas come from <see cref="ApiJson"/>, without reflection. Only the API's own types get named schemas.</summary>
     public static void AddServices(IServiceCollection services) => services
-        .AddSingleton<IApiDescriptionProvider, DescriptionProvider>()
+        .AddSingleton<IApiDescriptionProvider, OpenApiDescriptionProvider>()
         .ConfigureHttpJsonOptions(json =>
             (json.SerializerOptions.TypeInfoResolver, json.SerializerOptions.NumberHandling) = (ApiJson.Default, JsonNumberHandling.Strict))
         .AddOpenApi(DocumentName, options => options.AddOperationTransformer(CompleteOperationAsync).CreateSchemaReferenceId = type =>
@@ -140,7 +140,7 @@ internal sealed class OpenApiEndpoint(IServiceProvider services, CommonHeaders c
     }
 
     /// <summary>Describes the endpoints to the OpenAPI generator, which cannot infer body types because handlers read and write bodies directly.</summary>
-    private sealed class DescriptionProvider(EndpointDataSource endpoints) : IApiDescriptionProvider
+    private sealed class OpenApiDescriptionProvider(EndpointDataSource endpoints) : IApiDescriptionProvider
     {
         public int Order => 0;
 

@@ -13,7 +13,7 @@ internal sealed class BoltTreeBuilder(BoltPageWriter pages, BoltTreeBuilder.Bolt
 {
     private const int ElementBytes = 16;
 
-    private readonly List<PageElement> _elements = [];
+    private readonly List<BoltPageElement> _elements = [];
     private int _bytes;
     private BoltTreeBuilder? _above;
 
@@ -31,7 +31,7 @@ internal sealed class BoltTreeBuilder(BoltPageWriter pages, BoltTreeBuilder.Bolt
     }
 
     /// <summary>Adds a key, which must sort after all keys added so far.</summary>
-    public void Add(byte[] key, ReadOnlyMemory<byte> value) => Add(new PageElement(key, value, Child: 0));
+    public void Add(byte[] key, ReadOnlyMemory<byte> value) => Add(new BoltPageElement(key, value, Child: 0));
 
     /// <summary>Writes the last pages.</summary>
     /// <returns>The tree's root page.</returns>
@@ -46,7 +46,7 @@ internal sealed class BoltTreeBuilder(BoltPageWriter pages, BoltTreeBuilder.Bolt
         return _above.Complete();
     }
 
-    private void Add(PageElement element)
+    private void Add(BoltPageElement element)
     {
         // bbolt crashes when it deletes a key under a branch that has only one child. So carry one child over, to give the next page at least two.
         int count = content == BoltElementKind.Pages ? _elements.Count - 1 : _elements.Count;
@@ -63,7 +63,7 @@ internal sealed class BoltTreeBuilder(BoltPageWriter pages, BoltTreeBuilder.Bolt
     {
         byte[] first = _elements[0].Key;
         _above ??= new BoltTreeBuilder(pages, BoltElementKind.Pages);
-        _above.Add(new PageElement(first, default, WritePage(count)));
+        _above.Add(new BoltPageElement(first, default, WritePage(count)));
     }
 
     /// <summary>Writes the first elements as a page, and returns its number.</summary>
@@ -99,7 +99,7 @@ internal sealed class BoltTreeBuilder(BoltPageWriter pages, BoltTreeBuilder.Bolt
         return pages.End();
     }
 
-    private readonly record struct PageElement(byte[] Key, ReadOnlyMemory<byte> Value, long Child)
+    private readonly record struct BoltPageElement(byte[] Key, ReadOnlyMemory<byte> Value, long Child)
     {
         public int Bytes => ElementBytes + Key.Length + Value.Length;
     }

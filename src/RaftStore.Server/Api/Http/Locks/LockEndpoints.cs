@@ -28,7 +28,7 @@ internal sealed class LockEndpoints(LockService locks, BodyReader bodies, Common
 
     /// <summary>Derives the lock's owner from the idempotency key and the account. So a retry gets the same owner, but another account with the same key gets a
     /// different owner.</summary>
-    private static string DefaultOwner(in ServiceCall call) => call.Guard?.OnceKey switch
+    private static string DefaultOwner(in ServiceCallContext call) => call.Guard?.OnceKey switch
     {
         null => "",
         var key when call.Caller.IsAuthenticated => $"{key} (account {call.Caller.Account})",

@@ -124,7 +124,7 @@ internal sealed class TransactionWriter(HttpResponse response, bool isUtf8, KvRe
     {
         if (item is { } present)
         {
-            return await _writer.WriteItemAsync(present, keysOnly: false, isUtf8) && await response.SendInTurnsAsync();
+            return await _writer.WriteItemAsync(present, keysOnly: false, isUtf8) && await response.SendAndYieldAsync();
         }
 
         _writer.Write("null"u8);

@@ -1,0 +1,71 @@
+using Microsoft.Extensions.Caching.Hybrid;
+using Microsoft.Extensions.Caching.Memory;
+
+namespace RaftStore.Caching;
+
+/// <summary>Invalidates the copies that a HybridCache keeps in memory, without changing the store. Thread-safe.</summary>
+/// <remarks>A call may read a value just before an invalidation, and cache it just after. To detect this race, each invalidation raises the key's version, and
+/// a call evicts its copy if the version changed meanwhile.</remarks>
+internal sealed class LocalCacheInvalidator(HybridCache hybrid, IMemoryCache memory, RaftStoreCache cache)
+{
+    // Keys share these counters. A collision only costs another read.
+    private readonly long[] _versions = new long[4096];
+
+    public long VersionOf(string key) => Volatile.Read(ref Version(key));
+
+    /// <summary>Call this after a call that may have saved a copy, with the version from before the call.</summary>
+    /// <param name="hasFailed">Whether the call threw. Concurrent callers that share its read may still cache the value, so the version is raised.</param>
+    public void EvictIfChanged(string key, long version, bool hasFailed)
+    {
+        // A long key is stored under its hash, so a watch event cannot identify it. Always evict its copy.
+        if (key is null || (VersionOf(key) == version && key.Length <= CacheKeys.MaxPlainChars))
+        {
+            return;
+        }
+
+        if (hasFailed)
+        {
+            Interlocked.Increment(ref Version(key));
+        }
+
+        memory.Remove(key);
+    }
+
+    public void Invalidate(string key)
+    {
+        Interlocked.Increment(ref Version(key));
+        memory.Remove(key);
+    }
+
+    /// <summary>Makes this instance ignore all existing values that have the tag, both in memory and in the store.</summary>
+    public async Task InvalidateTagAsync(string tag)
+    {
+        cache.IsReplaying.Value = true; // Ends with this method.
+        await hybrid.RemoveByTagAsync(tag).ConfigureAwait(false);
+    }
+
+    public async Task InvalidateAllAsync()
+    {
+        for (int i = 0; i < _versions.Length; i++)
+        {
+            Interlocked.Increment(ref _versions[i]);
+        }
+
+        if (memory is not MemoryCache listable)
+        {
+            await InvalidateTagAsync(HybridCachePayloadHeader.WildcardTag).ConfigureAwait(false);
+            return;
+        }
+
+        // The application shares this memory cache. Remove only the entries whose type is from HybridCache's assembly.
+        foreach (object key in listable.Keys)
+        {
+            if (memory.TryGetValue(key, out object? value) && value?.GetType().Assembly == hybrid.GetType().Assembly)
+            {
+                memory.Remove(key);
+            }
+        }
+    }
+
+    private ref long Version(string key) => ref _versions[string.GetHashCode(key.AsSpan()) & (_versions.Length - 1)];
+}

@@ -1,0 +1,178 @@
+namespace RaftStore.Client;
+
+/// <summary>Watches all running attempts with one timer. It ends attempts that time out, triggers probes while an attempt is stalled, and moves
+/// repeatable attempts away from a node that has failed. A slow request on a healthy node is not duplicated.</summary>
+/// <remarks>Thread-safe. The timer stops while there is nothing to watch.</remarks>
+internal sealed class AttemptTimeoutMonitor
+{
+    /// <summary>The timer's period, and so the precision of timeouts.</summary>
+    public static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(50);
+
+    /// <summary>An attempt or probe counts as stalled after this time. It is far above normal write latency, and far below an election timeout.</summary>
+    public static readonly TimeSpan StallTime = TimeSpan.FromMilliseconds(150);
+
+    /// <summary>The timer's period while there are only streams and background probes.</summary>
+    private static readonly TimeSpan IdleTick = TimeSpan.FromMilliseconds(250);
+
+    /// <summary>How long the nodes are probed more often after a failure or a change of leader.</summary>
+    private static readonly TimeSpan SuspicionTime = TimeSpan.FromMilliseconds(500);
+
+    private readonly HashSet<CallAttempt> _running = [];
+    private readonly ClientContext _context;
+    private readonly EndpointSet _endpoints;
+    private readonly NodeProber _prober;
+    private readonly ITimer _timer;
+    private TimeSpan _period = Timeout.InfiniteTimeSpan;
+    private TimeSpan _suspiciousUntil;
+    private int _isTicking;
+    private volatile bool _isClosing;
+    private bool _isClosed;
+
+    public AttemptTimeoutMonitor(ClientContext context, EndpointSet endpoints, HttpTransport transport)
+    {
+        (_context, _endpoints) = (context, endpoints);
+        _prober = new NodeProber(context, endpoints, transport, this);
+        _timer = context.CreateTimer(OnTick);
+    }
+
+    /// <summary>Whether the client is being disposed of.</summary>
+    public bool IsClosing => _isClosing;
+
+    /// <summary>Whether disposal has ended this call.</summary>
+    public bool HasEnded(ClientCall call) => _isClosing && (!call.Request.IsCleanup || Volatile.Read(ref _isClosed));
+
+    /// <summary>Begins an attempt. If the client's disposal has ended the call, the returned attempt is already cancelled.</summary>
+    /// <param name="limit">When the attempt times out.</param>
+    public CallAttempt Begin(ClientCall call, NodeEndpoint? node, TimeSpan limit)
+    {
+        CallAttempt attempt = new(this, call, node) { StartedAt = _context.Now, Limit = limit, Term = _endpoints.LeaderTerm };
+        lock (_running)
+        {
+            if (!HasEnded(call))
+            {
+                _running.Add(attempt);
+                SetPeriod(Tick);
+                return attempt;
+            }
+        }
+
+        attempt.Cancel();
+        return attempt;
+    }
+
+    public void Remove(CallAttempt attempt)
+    {
+        lock (_running)
+        {
+            _running.Remove(attempt);
+        }
+    }
+
+    /// <summary>Schedules probes of all nodes, without waiting for an attempt to stall.</summary>
+    public void Suspect()
+    {
+        lock (_running)
+        {
+            _suspiciousUntil = _context.Now + SuspicionTime;
+            SetPeriod(Tick);
+        }
+    }
+
+    /// <summary>Cancels all running and later attempts.</summary>
+    /// <param name="includingCleanup">Whether to also cancel the requests that release locks and sessions.</param>
+    public void Close(bool includingCleanup)
+    {
+        lock (_running)
+        {
+            (_isClosing, _isClosed) = (true, includingCleanup);
+            foreach (CallAttempt attempt in _running.Where(attempt => HasEnded(attempt.Call)))
+            {
+                _ = attempt.CancelAsync();
+            }
+
+            if (includingCleanup)
+            {
+                _timer.Dispose();
+            }
+        }
+    }
+
+    private void OnTick()
+    {
+        if (Interlocked.Exchange(ref _isTicking, 1) == 1)
+        {
+            return;
+        }
+
+        try
+        {
+            TimeSpan now = _context.Now;
+            HashSet<NodeEndpoint> streaming = [];
+            bool isStalled = Inspect(now, streaming);
+            TimeSpan? wanted = _prober.Run(now, isStalled, streaming) switch { ProbeUrgency.Urgent => Tick, ProbeUrgency.Background => IdleTick, _ => null };
+            lock (_running)
+            {
+                bool isBusy = now < _suspiciousUntil || _running.Any(attempt => !IsOpenEnded(attempt));
+                SetPeriod(isBusy ? Tick : wanted ?? (_running.Count > 0 ? IdleTick : Timeout.InfiniteTimeSpan));
+            }
+        }
+        finally
+        {
+            Volatile.Write(ref _isTicking, 0);
+        }
+    }
+
+    /// <summary>Cancels the attempts that have timed out or should move to another node.</summary>
+    /// <param name="streaming">Receives the nodes that serve a stream or a lock wait.</param>
+    /// <returns>Whether an attempt is stalled, or something has just failed.</returns>
+    private bool Inspect(TimeSpan now, HashSet<NodeEndpoint> streaming)
+    {
+        lock (_running)
+        {
+            bool isStalled = now < _suspiciousUntil;
+            foreach (CallAttempt attempt in _running)
+            {
+                bool isOld = attempt.Node is not null && now - attempt.StartedAt >= StallTime;
+                if (isOld && IsOpenEnded(attempt))
+                {
+                    streaming.Add(attempt.Node!);
+                }
+
+                isStalled |= isOld && !IsOpenEnded(attempt);
+                if (!attempt.IsCancellationRequested && (now >= attempt.Limit || (isOld && (attempt.IsMoved = ShouldMove(attempt)))))
+                {
+                    // The callbacks run on the thread pool, not under this lock.
+                    _ = attempt.CancelAsync();
+                }
+            }
+
+            return isStalled;
+        }
+    }
+
+    private static bool IsOpenEnded(CallAttempt attempt) => attempt.IsStreaming || attempt.Call.Request.Wait > TimeSpan.Zero;
+
+    private bool ShouldMove(CallAttempt attempt)
+    {
+        (ApiRequest request, NodeEndpoint node) = (attempt.Call.Request, attempt.Node!);
+        if (attempt.Call.MustNotRepeat || !_endpoints.HasHealthyNode || (attempt.IsStreaming && request.Stream == StreamKind.Snapshot))
+        {
+            return false;
+        }
+
+        // After an election, a follower may still be waiting for the former leader's response to a forwarded request.
+        bool needsLeader = request.PrefersLeader && !(attempt.IsStreaming && request.Stream == StreamKind.List);
+        bool predatesLeader = !IsOpenEnded(attempt) && attempt.Term > 0 && attempt.Term < _endpoints.LeaderTerm;
+        bool returnsToZone = attempt.IsStreaming && request.Stream == StreamKind.Watch && _endpoints.Nearby.HasBetter(node, attempt.StartedAt);
+        return !node.IsReachable || returnsToZone || (needsLeader && (!node.IsHealthy || predatesLeader));
+    }
+
+    private void SetPeriod(TimeSpan period)
+    {
+        if (period != _period && !_isClosed)
+        {
+            _period = period;
+            _timer.Change(period, period);
+        }
+    }
+}

@@ -1,0 +1,40 @@
+namespace RaftStore.Client;
+
+/// <summary>The state of one request across its attempts. Not thread-safe.</summary>
+internal sealed class ClientCall(ApiRequest request, TimeSpan deadline, CancellationToken caller)
+{
+    public ApiRequest Request => request;
+
+    public TimeSpan Deadline => deadline;
+
+    public CancellationToken Caller => caller;
+
+    /// <summary>The node of the latest attempt.</summary>
+    public NodeEndpoint? Node { get; set; }
+
+    public int Attempts { get; set; }
+
+    /// <summary>Null until an attempt has failed.</summary>
+    public FailedAttempts? Failures { get; set; }
+
+    /// <summary>The call's credentials. They must not change while a write's outcome is unknown, because the server deduplicates writes per account.</summary>
+    public Task<RaftStoreCredentials?>? Credentials { get; set; }
+
+    /// <summary>The value of the Authorization header; null for none.</summary>
+    public string? Authorization { get; set; }
+
+    /// <summary>The value of the Idempotency-Key header; null for none.</summary>
+    public string? IdempotencyKey { get; set; } = request.IdempotencyKey;
+
+    /// <summary>The write's place in a session; null if it has none.</summary>
+    public SessionWrite? SessionWrite { get; set; }
+
+    /// <summary>Whether the client generated the idempotency key. Such a key is unique to this call.</summary>
+    public bool OwnsKey => IdempotencyKey is not null && request.IdempotencyKey is null;
+
+    /// <summary>Whether a retry is unsafe after an attempt with an unknown outcome.</summary>
+    public bool MustNotRepeat => request.IsWrite && !request.IsRepeatable && IdempotencyKey is null;
+
+    /// <summary>What the failed attempts so far may have done.</summary>
+    public WriteOutcome Outcome => request.IsWrite && Failures is { MayHaveBeenReceived: true } ? WriteOutcome.Unknown : WriteOutcome.NotApplied;
+}

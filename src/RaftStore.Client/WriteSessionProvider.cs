@@ -1,0 +1,84 @@
+namespace RaftStore.Client;
+
+/// <summary>Opens the client's session at its first write, and a new one after a long pause or a refusal. The server refuses a session that was revoked, or
+/// that belongs to another account because the credentials have changed.</summary>
+/// <remarks>Thread-safe.</remarks>
+internal sealed class WriteSessionProvider(ClientContext context, RequestRunner runner)
+{
+    /// <summary>How long to do without a session after the server has refused one.</summary>
+    private static readonly TimeSpan RefusalTime = TimeSpan.FromSeconds(5);
+
+    /// <summary>How long disposal waits for the session to end. A session that is left behind only costs a little memory, until it expires.</summary>
+    private static readonly TimeSpan CloseTimeout = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>A session expires after 10 minutes without a write. The client replaces it earlier, because a write whose response is lost cannot be retried
+    /// once its session has expired.</summary>
+    private static readonly TimeSpan MaxIdleTime = TimeSpan.FromMinutes(9);
+
+    /// <summary>How many writes get a random idempotency key while sessions are refused. Each result uses quota for 10 minutes. Without a limit, these results
+    /// would fill the space that deletions free, and exhaust the server's capacity for idempotency keys.</summary>
+    private const int MaxSpareKeys = 256;
+
+    private readonly object _gate = new();
+    private Task<WriteSession?>? _opening;
+    private volatile WriteSession? _current;
+    private TimeSpan _refusedUntil;
+    private long _spareKeys;
+
+    /// <summary>The open session; null if there is none.</summary>
+    public WriteSession? Current => _current is { } session && context.Now - session.RenewedAt < MaxIdleTime ? session : null;
+
+    /// <summary>Returns the session. All callers share one request.</summary>
+    /// <param name="isShared">True if this call joined an earlier caller's request. That request may time out before this caller's deadline.</param>
+    /// <returns>Null if the store is full, or the account has too many leases.</returns>
+    public Task<WriteSession?> OpenAsync(out bool isShared)
+    {
+        lock (_gate)
+        {
+            isShared = _opening is { IsCompleted: false } || Current is not null || context.Now < _refusedUntil;
+            return _opening = isShared ? _opening! : Task.Run(RequestAsync);
+        }
+    }
+
+    /// <summary>Returns a random idempotency key for a write without a session; null after the limit. A write without a key is not repeated.</summary>
+    public string? TakeSpareKey() => Interlocked.Increment(ref _spareKeys) <= MaxSpareKeys ? Guid.NewGuid().ToString("N") : null;
+
+    /// <summary>Stops using a session that the server has refused.</summary>
+    public void Forget(WriteSession session)
+    {
+        lock (_gate)
+        {
+            _current = _current == session ? null : _current;
+        }
+    }
+
+    public async Task CloseAsync()
+    {
+        if (_current is { } session && runner.Endpoints.State == RaftStoreConnectionState.Connected)
+        {
+            using CancellationTokenSource limit = new(CloseTimeout);
+            Task revoking = runner.RunAsync(LeaseClient.Release(session.Id) with { IsBackground = true }, limit.Token).AsTask();
+            await revoking.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+        }
+    }
+
+    private async Task<WriteSession?> RequestAsync()
+    {
+        // A second session does no harm, so the request is repeated like a read.
+        ApiRequest request = new() { Operation = "session", Method = HttpMethod.Post, Target = "/v1/sessions", PrefersLeader = true };
+        ApiResponse response = await runner.RunAsync(request, CancellationToken.None).ConfigureAwait(false);
+        if (response.Code != RaftStoreErrorCode.QuotaReached)
+        {
+            Interlocked.Exchange(ref _spareKeys, 0);
+            return _current = new WriteSession(response.Read(ApiJson.Default.LeaseInfo).Id) { RenewedAt = context.Now };
+        }
+
+        ClientLog.NoSession(context.Log, response.Problem.Detail);
+        lock (_gate)
+        {
+            _refusedUntil = context.Now + RefusalTime;
+        }
+
+        return null;
+    }
+}

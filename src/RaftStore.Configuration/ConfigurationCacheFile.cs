@@ -1,0 +1,90 @@
+using System.Security.Cryptography;
+using System.Text;
+using System.Text.Json;
+using System.Text.Json.Serialization;
+using RaftStore.Client;
+
+namespace RaftStore.Configuration;
+
+/// <summary>The file that caches a source's latest values. It holds a <see cref="CachedConfiguration"/> as JSON, after a line with the JSON's SHA-256 in
+/// hex.</summary>
+internal sealed class ConfigurationCacheFile(string path, string prefix, RaftStoreClientOptions client)
+{
+    private const int HeaderBytes = (SHA256.HashSizeInBytes * 2) + 1;
+
+    private readonly string _path = Path.GetFullPath(path);
+    private readonly string[] _endpoints = [.. client.Endpoints.Select(endpoint => endpoint.Authority)];
+
+    /// <exception cref="InvalidOperationException">The file cannot be written. The previous copy is intact.</exception>
+    public void Save(long revision, Dictionary<string, string?> values)
+    {
+        byte[] json = JsonSerializer.SerializeToUtf8Bytes(
+            new(prefix, client.ClusterId, _endpoints, revision, values), ConfigurationCacheJson.Default.CachedConfiguration);
+
+        // Instances may share the file, so each write has its own temporary name. WriteThrough makes the bytes durable before the rename.
+        string temporary = $"{_path}.{Guid.NewGuid():N}.tmp";
+        FileStreamOptions creation = new() { Mode = FileMode.CreateNew, Access = FileAccess.Write, Options = FileOptions.WriteThrough, BufferSize = 0 };
+        if (!OperatingSystem.IsWindows())
+        {
+            creation.UnixCreateMode = UnixFileMode.UserRead | UnixFileMode.UserWrite;
+        }
+
+        try
+        {
+            Directory.CreateDirectory(Path.GetDirectoryName(_path)!);
+            try
+            {
+                using (FileStream file = new(temporary, creation))
+                {
+                    file.Write([.. HeaderOf(json), .. json]);
+                }
+
+                File.Move(temporary, _path, overwrite: true);
+            }
+            finally
+            {
+                File.Delete(temporary);
+            }
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException)
+        {
+            throw new InvalidOperationException($"LastGoodCopyPath '{_path}' cannot be written: {e.Message}", e);
+        }
+    }
+
+    /// <exception cref="InvalidDataException">The file is missing, damaged, or belongs to another source.</exception>
+    public CachedConfiguration Load()
+    {
+        CachedConfiguration? content;
+        try
+        {
+            byte[] file = File.ReadAllBytes(_path);
+            content = file.Length > HeaderBytes && file.AsSpan().StartsWith(HeaderOf(file.AsSpan(HeaderBytes)))
+                ? JsonSerializer.Deserialize(file.AsSpan(HeaderBytes), ConfigurationCacheJson.Default.CachedConfiguration) : null;
+        }
+        catch (Exception e) when (e is IOException or UnauthorizedAccessException or JsonException)
+        {
+            throw Unusable(e is FileNotFoundException or DirectoryNotFoundException ? "does not exist yet" : $"cannot be read ({e.Message})");
+        }
+
+        return content is not { Endpoints: not null, Values: not null } ? throw Unusable("is damaged")
+            : content.Prefix != prefix ? throw Unusable($"belongs to the prefix '{content.Prefix}'")
+            : !IsOfThisCluster(content) ? throw Unusable($"belongs to another cluster, at {string.Join(',', content.Endpoints)}")
+            : content;
+    }
+
+    private static byte[] HeaderOf(ReadOnlySpan<byte> json) => Encoding.ASCII.GetBytes(Convert.ToHexString(SHA256.HashData(json)) + "\n");
+
+    /// <summary>Compares the copy with the client options, since the store is down. One matching endpoint is enough, because members get replaced.</summary>
+    private bool IsOfThisCluster(CachedConfiguration content) => content.ClusterId is not null && client.ClusterId is not null
+        ? content.ClusterId.Equals(client.ClusterId, StringComparison.OrdinalIgnoreCase) : content.Endpoints.Intersect(_endpoints).Any();
+
+    private InvalidDataException Unusable(string reason) => new($"The last good copy '{_path}' {reason}.");
+}
+
+/// <summary>The values by configuration path, and the cluster, prefix and revision that they came from.</summary>
+internal sealed record CachedConfiguration(string Prefix, string? ClusterId, string[] Endpoints, long Revision, Dictionary<string, string?> Values);
+
+[JsonSourceGenerationOptions(JsonSerializerDefaults.Web, WriteIndented = true)]
+[JsonSerializable(typeof(CachedConfiguration))]
+internal sealed partial class ConfigurationCacheJson : JsonSerializerContext;

@@ -1,0 +1,23 @@
+using Microsoft.Extensions.Configuration.Memory;
+
+namespace RaftStore.Configuration;
+
+/// <summary>Pins each provider's values for the current thread, from the first read until the scope ends. The configuration binder reads one key at a time, so
+/// without a scope it could see half of a transaction during a reload.</summary>
+/// <remarks>A nested scope ignores the outer scope's values. Otherwise options created in the nested scope would be cached with stale values.</remarks>
+internal sealed class ConfigurationReadScope : IDisposable
+{
+    [ThreadStatic]
+    private static ConfigurationReadScope? _current;
+
+    private readonly ConfigurationReadScope? _outer = _current;
+    private Dictionary<object, MemoryConfigurationProvider>? _pinned;
+
+    public static ConfigurationReadScope Begin() => _current = new ConfigurationReadScope();
+
+    /// <summary>The values that this thread must read from a provider.</summary>
+    public static MemoryConfigurationProvider Pin(object provider, MemoryConfigurationProvider latest) =>
+        _current is not { } scope || (scope._pinned ??= []).TryAdd(provider, latest) ? latest : scope._pinned[provider];
+
+    public void Dispose() => _current = _outer;
+}

@@ -1,0 +1,73 @@
+using RaftStore.Kv.Reads;
+using RaftStore.Kv.Tables;
+
+namespace RaftStore.Kv.Archive;
+
+/// <summary>Describes a list of archived changes: all changes of the revisions after <paramref name="AfterRevision"/>, up to <paramref name="Revision"/>.
+/// </summary>
+/// <param name="AppliedIndex">The index of the last log entry that the list covers.</param>
+/// <param name="TimeMs">When the list was written, in milliseconds since 1970.</param>
+/// <param name="Keys">The number of live keys at <paramref name="Revision"/>.</param>
+/// <param name="Changes">The number of changes; 0 if only users or settings changed.</param>
+public sealed record ChangeArchiveHeader(long AfterRevision, long Revision, long AppliedIndex, long TimeMs, long Keys, long Changes);
+
+/// <summary>The binary format of a list of archived changes. RaftStore.Backup defines the enclosing file and its checksums.</summary>
+/// <remarks>
+/// Little-endian:
+/// <code>
+/// header
+///   0  8 bytes  "RSKVCHGS"
+///   8  u32  format, 1
+///  12  u32  records
+///  16  i64  the fields of ChangeArchiveHeader, in their order
+///  64  the records of the settings, the users, the rules version and the quotas (without usage), as of the last change;
+///      then the changes, oldest first
+///
+/// record
+///   0  u32  the table's id
+///   4  u32  bytes of the record
+///   8  the record, as in a snapshot
+///
+/// change
+///   0  i64  revision
+///   8  i64  time, in milliseconds since 1970
+///  16  i64  version; 0 marks a deletion
+///  24  i64  lease; 0 for none, and in a deletion
+///  32  u32  bytes of the key
+///  36  u32  bytes of the value
+///  40  only with a lease: its i64 time to live in milliseconds (0 if the lease has ended since), i64 kind and i64 owner
+///      the key and the value
+/// </code>
+/// </remarks>
+internal static class ChangeArchiveFormat
+{
+    internal const uint Format = 1;
+    internal const int HeaderBytes = 64;
+    internal const int RecordHeaderBytes = 8;
+    internal const int ChangeBytes = 40;
+    internal const int LeaseBytes = 24;
+
+    internal static ReadOnlySpan<byte> Magic => "RSKVCHGS"u8;
+
+    /// <summary>The tables that are archived with the changes. The other tables change all the time, and a restore does not need them.</summary>
+    internal static TableView[] TablesOf(KvView view) =>
+        [view.Table<SettingsView>(), view.Table<AuthView>(), view.Table<RulesVersionView>(), view.Table<QuotasView>().WithoutUsage()];
+
+    /// <summary>Two u32 fields as one i64 field.</summary>
+    internal static long Pack(uint first, int second) => ((long)second << 32) | first;
+
+    internal static (uint First, uint Second) Unpack(long pair) => unchecked(((uint)pair, (uint)(pair >> 32)));
+
+    internal static long NumberAt(ReadOnlySpan<byte> bytes, int position) => BinaryPrimitives.ReadInt64LittleEndian(bytes[(position * sizeof(long))..]);
+
+    internal static void WriteNumbers(IBufferWriter<byte> target, params ReadOnlySpan<long> numbers)
+    {
+        Span<byte> bytes = target.GetSpan(numbers.Length * sizeof(long));
+        for (int i = 0; i < numbers.Length; i++)
+        {
+            BinaryPrimitives.WriteInt64LittleEndian(bytes[(i * sizeof(long))..], numbers[i]);
+        }
+
+        target.Advance(numbers.Length * sizeof(long));
+    }
+}

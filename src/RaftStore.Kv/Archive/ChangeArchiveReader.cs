@@ -1,0 +1,116 @@
+using RaftStore.Kv.Tables;
+
+namespace RaftStore.Kv.Archive;
+
+/// <summary>One archived change. The key and the value are valid until the next change is read.</summary>
+/// <param name="Version">0 for a deletion.</param>
+/// <param name="Lease">The key's lease, or null. Its time to live is 0 if the lease had ended when the change was archived.</param>
+internal readonly record struct ArchivedChange(long Revision, long TimeMs, long Version, KvLease? Lease, ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value);
+
+/// <summary>Reads and validates the output of <see cref="ChangeArchiveWriter"/>, with one change in memory at a time. Not thread-safe.</summary>
+/// <remarks>Every member throws <see cref="FormatException"/> if the bytes are not a valid list of changes.</remarks>
+public sealed class ChangeArchiveReader
+{
+    private readonly Func<ReadOnlyMemory<byte>> _readBlock;
+    private ReadOnlyMemory<byte> _block;
+    private byte[] _part = new byte[ChangeArchiveFormat.HeaderBytes];
+    private long _changesLeft;
+    private long _revision;
+
+    /// <summary>Reads the header and the tables.</summary>
+    /// <param name="readBlock">Returns the next bytes, or an empty block at the end. Blocks may be split at any byte.</param>
+    public ChangeArchiveReader(Func<ReadOnlyMemory<byte>> readBlock)
+    {
+        _readBlock = readBlock;
+        ReadOnlySpan<byte> head = Read(ChangeArchiveFormat.HeaderBytes).Span;
+        (uint format, uint records) = ChangeArchiveFormat.Unpack(ChangeArchiveFormat.NumberAt(head, 1));
+        if (!head.StartsWith(ChangeArchiveFormat.Magic) || format != ChangeArchiveFormat.Format)
+        {
+            throw Invalid($"The file is not a list of changes of format {ChangeArchiveFormat.Format}. If a newer RaftStore wrote it, use that version.");
+        }
+
+        Header = new ChangeArchiveHeader(ChangeArchiveFormat.NumberAt(head, 2), ChangeArchiveFormat.NumberAt(head, 3), ChangeArchiveFormat.NumberAt(head, 4),
+            ChangeArchiveFormat.NumberAt(head, 5), ChangeArchiveFormat.NumberAt(head, 6), ChangeArchiveFormat.NumberAt(head, 7));
+        if (Header is not { AfterRevision: > 0, Revision: < 1L << 53, Changes: >= 0 } || Header.Revision < Header.AfterRevision)
+        {
+            throw Invalid($"The header is impossible: {Header}.");
+        }
+
+        (_changesLeft, _revision) = (Header.Changes, Header.AfterRevision + 1);
+        for (; records > 0; records--)
+        {
+            (uint id, uint recordBytes) = ChangeArchiveFormat.Unpack(ChangeArchiveFormat.NumberAt(Read(ChangeArchiveFormat.RecordHeaderBytes).Span, 0));
+            if (recordBytes > TableView.MaxRecordBytes || Tables.Find(id) is not { } table || !table.TryRestore(Read((int)recordBytes).Span))
+            {
+                throw Invalid($"A record of {recordBytes} bytes does not fit table {id}. If a newer RaftStore wrote the file, use that version.");
+            }
+        }
+    }
+
+    /// <summary>Describes the list.</summary>
+    public ChangeArchiveHeader Header { get; }
+
+    /// <summary>The settings, the users, the rules version and the quotas at the end of the list.</summary>
+    internal StateTableSet Tables { get; } = new();
+
+    /// <summary>Validates the remaining changes without applying them.</summary>
+    public void ReadToEnd()
+    {
+        while (TryRead(out _))
+        {
+        }
+    }
+
+    /// <returns>False after the last change.</returns>
+    internal bool TryRead(out ArchivedChange change)
+    {
+        change = default;
+        if (_changesLeft == 0)
+        {
+            return _block.IsEmpty && _readBlock().IsEmpty ? false : throw Invalid($"There is data after the last change.");
+        }
+
+        ReadOnlySpan<byte> head = Read(ChangeArchiveFormat.ChangeBytes).Span;
+        (long revision, long timeMs) = (ChangeArchiveFormat.NumberAt(head, 0), ChangeArchiveFormat.NumberAt(head, 1));
+        (long version, long leaseId) = (ChangeArchiveFormat.NumberAt(head, 2), ChangeArchiveFormat.NumberAt(head, 3));
+        (uint keyBytes, uint valueBytes) = ChangeArchiveFormat.Unpack(ChangeArchiveFormat.NumberAt(head, 4));
+        if (revision < _revision || revision > Header.Revision || version < 0 || keyBytes is 0 or > HardLimits.MaxKeyBytes
+            || valueBytes > HardLimits.MaxValueBytes)
+        {
+            throw Invalid($"A change is impossible: revision {revision}, version {version}, a key of {keyBytes} and a value of {valueBytes} bytes.");
+        }
+
+        KvLease? lease = leaseId == 0 ? null : ReadLease(leaseId);
+        ReadOnlyMemory<byte> keyAndValue = Read((int)(keyBytes + valueBytes));
+        change = new ArchivedChange(revision, timeMs, version, lease, keyAndValue[..(int)keyBytes], keyAndValue[(int)keyBytes..]);
+        (_revision, _changesLeft) = (revision, _changesLeft - 1);
+        return true;
+    }
+
+    internal static FormatException Invalid(FormattableString why) => new(FormattableString.Invariant(why));
+
+    private KvLease ReadLease(long id)
+    {
+        ReadOnlySpan<byte> bytes = Read(ChangeArchiveFormat.LeaseBytes).Span;
+        (long ttlMs, long kind, long owner) =
+            (ChangeArchiveFormat.NumberAt(bytes, 0), ChangeArchiveFormat.NumberAt(bytes, 1), ChangeArchiveFormat.NumberAt(bytes, 2));
+        return (ttlMs == 0 || KvLease.IsTtl(ttlMs)) && kind is >= 0 and <= 2 && owner >= 0
+            ? new KvLease(id, ttlMs, RenewedMs: 0, IsSingleKey: kind == 1) { IsSession = kind == 2, Owner = owner }
+            : throw Invalid($"Lease {id} is impossible: a time to live of {ttlMs} ms, kind {kind}, owner {owner}.");
+    }
+
+    private ReadOnlyMemory<byte> Read(int count)
+    {
+        _part = count <= _part.Length ? _part : new byte[Math.Max(count, _part.Length / 4 * 5)];
+        for (int filled = 0; filled < count;)
+        {
+            _block = _block.IsEmpty ? _readBlock() : _block;
+            int taken = _block.IsEmpty ? throw Invalid($"The list ends before its last change.") : Math.Min(_block.Length, count - filled);
+            _block[..taken].CopyTo(_part.AsMemory(filled));
+            _block = _block[taken..];
+            filled += taken;
+        }
+
+        return _part.AsMemory(0, count);
+    }
+}

@@ -1,0 +1,205 @@
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Mvcc;
+using RaftStore.Kv.State;
+using RaftStore.Kv.Store;
+using RaftStore.Kv.Tables;
+
+namespace RaftStore.Kv.Archive;
+
+/// <summary>Rolls a store from a backup forward, by applying archived changes up to a revision or a time. Not thread-safe.</summary>
+/// <remarks>Keys keep their original revisions, versions and leases. A revision is never applied in part. Users and settings come from the last replayed change
+/// list written at or before the target time. Lease renewals, locks and logins are not archived, so the backup's copies may be outdated. The replay therefore
+/// removes all locks, all logins and all leases without keys, and renews the remaining leases. History is dropped along the way, so the replay needs no more
+/// memory than a node.</remarks>
+public sealed class ChangeArchiveReplayer
+{
+    /// <summary>The fallback TTL for a lease that ended before its key was archived. It gives an operator time to inspect the key.</summary>
+    internal const long UnknownTtlMs = 10 * 60_000;
+
+    /// <summary>Memory is reclaimed after this many revisions.</summary>
+    private const int ReclaimInterval = 64;
+
+    private readonly KvStore _store;
+    private readonly KvState _state;
+    private readonly long _lastRevision;
+    private readonly long _lastTimeMs;
+
+    // The store has all changes up to this revision, but its own revision can be lower. A list may end with revisions that changed no key. The replay leaves
+    // those out if they might be later than the target time.
+    private long _covered;
+
+    /// <summary>Prepares a store for the replay. Nothing else may use the store.</summary>
+    /// <param name="lastRevision">The last revision to apply; at least the store's revision.</param>
+    /// <param name="lastTimeMs">The replay stops at the first revision that is later than this, in milliseconds since 1970.</param>
+    public ChangeArchiveReplayer(KvStore store, long lastRevision = long.MaxValue, long lastTimeMs = long.MaxValue)
+    {
+        (_store, _state, _lastRevision, _lastTimeMs) = (store, store.State, lastRevision, lastTimeMs);
+        (AppliedIndex, _covered) = (_state.AppliedIndex, _state.Revision);
+        _state.Tables.Get<LoginTable>().Clear();
+        foreach (KvLease lease in store.Current.Table<LeasesView>().All)
+        {
+            _state.Locks.Remove(lease.Id);
+            _state.Leases.Renew(lease, _state.ClusterTimeMs);
+            RemoveIfUnused(lease.Id);
+        }
+
+        BeginRevision(_state.Revision + 1);
+        EndRevision(publishes: true);
+    }
+
+    /// <summary>The store's users and settings are as of this log index in the original cluster.</summary>
+    public long AppliedIndex { get; private set; }
+
+    /// <summary>Applies the changes that the store lacks, up to the target revision or time. Reads the list to its end, and publishes the result.</summary>
+    /// <returns>False if the list goes beyond the target revision, or has a change after the target time; the caller must not apply further lists. The list's
+    /// own timestamp never ends the replay, because a partitioned node can write a late list that lacks earlier changes.</returns>
+    /// <exception cref="FormatException">The list is invalid, begins after the store's revision, or belongs to another history. The store is useless.
+    /// </exception>
+    public bool Apply(ChangeArchiveReader changes)
+    {
+        ChangeArchiveHeader header = changes.Header;
+        long known = _state.Revision;
+        if (header.AfterRevision > _covered)
+        {
+            throw ChangeArchiveReader.Invalid($"The changes of revisions {_covered + 1} to {header.AfterRevision} are missing.");
+        }
+
+        bool isInTime = header.TimeMs <= _lastTimeMs;
+        long end = Math.Min(header.Revision, _lastRevision);
+        BeginRevision(known + 1);
+        while (changes.TryRead(out ArchivedChange change))
+        {
+            if (change.Revision > _state.Revision)
+            {
+                if (change.Revision > _lastRevision || change.TimeMs > _lastTimeMs)
+                {
+                    end = Math.Min(end, change.Revision - 1);
+                    changes.ReadToEnd();
+                    break;
+                }
+
+                EndRevision(publishes: _state.AppliedIndex % ReclaimInterval == 0);
+
+                // If the list has a newer rules version, use its tables even if it was written after the target time. Its changes may need that version.
+                if (isInTime || changes.Tables.Get<RulesVersionTable>().Version > _state.Rules)
+                {
+                    UseTables(changes);
+                }
+
+                BeginRevision(change.Revision);
+            }
+
+            if (change.Revision > known)
+            {
+                Apply(change);
+            }
+        }
+
+        // Some revisions change no key, such as those created by lock operations.
+        bool isWhole = end == header.Revision;
+        _covered = Math.Max(_covered, end);
+        _state.BumpRevision(isInTime ? end : 0);
+        if (isWhole && isInTime)
+        {
+            UseTables(changes);
+        }
+
+        EndRevision(publishes: true);
+        return _state.Revision != header.Revision || _state.Totals.LiveKeys == header.Keys
+            ? isWhole : throw Diverged($"revision {header.Revision} has {_state.Totals.LiveKeys} keys instead of {header.Keys}");
+    }
+
+    private static FormatException Diverged(FormattableString how) =>
+        ChangeArchiveReader.Invalid($"The changes belong to another history than the backup: {FormattableString.Invariant(how)}.");
+
+    /// <summary>Begins an entry and compacts all history. The entry's first change creates the given revision.</summary>
+    private void BeginRevision(long revision)
+    {
+        _state.BeginEntry(_state.AppliedIndex + 1, _state.ClusterTimeMs);
+        _state.BumpRevision(revision - 1);
+    }
+
+    private void EndRevision(bool publishes)
+    {
+        _state.TryEndEntry(int.MaxValue);
+        if (publishes)
+        {
+            _store.Publish();
+            _store.Reclaim(int.MaxValue, isMemoryShort: false);
+        }
+    }
+
+    private void UseTables(ChangeArchiveReader changes)
+    {
+        if (changes.Header.AppliedIndex > AppliedIndex)
+        {
+            AppliedIndex = changes.Header.AppliedIndex;
+            _state.Limits = changes.Tables.Get<SettingsTable>().Limits;
+            _state.Rules = changes.Tables.Get<RulesVersionTable>().Version;
+            _state.Auth.CopyFrom(changes.Tables.Get<AuthTable>());
+            UseQuotas(changes.Tables.Get<QuotaTable>());
+        }
+    }
+
+    /// <summary>Applies the archived quota limits, and takes the usage from this store's keys. Quotas are not enforced during the replay.</summary>
+    private void UseQuotas(QuotaTable archived)
+    {
+        IEnumerable<SetQuotaCommand> removals = _state.Quotas.Freeze().All.Where(quota => archived.Find(quota.Prefix.Span) is null)
+            .Select(quota => new SetQuotaCommand(quota.Prefix));
+        IEnumerable<SetQuotaCommand> updates = archived.Freeze().All
+            .Where(quota => _state.Quotas.Find(quota.Prefix.Span) is not { } own || (own.MaxBytes, own.MaxKeys) != (quota.MaxBytes, quota.MaxKeys))
+            .Select(quota => new SetQuotaCommand(quota.Prefix, quota.MaxBytes, quota.MaxKeys));
+        foreach (SetQuotaCommand command in removals.Concat(updates))
+        {
+            foreach (object? _ in command.Execute(_state))
+            {
+            }
+        }
+    }
+
+    private void Apply(in ArchivedChange change)
+    {
+        KeyLookupResult was = _state.Versions.Find(change.Key.Span);
+        VersionMetadata live = was.Live?.Stamp ?? default;
+        bool isRepeated = was.Newest?.ModRevision == change.Revision && _state.Rules < RulesVersion.V3;
+        if (isRepeated || (change.Version == 0 ? !was.IsLive : change.Version != live.Version + 1))
+        {
+            throw Diverged($"revision {change.Revision} changes a key from version {live.Version} to version {change.Version}");
+        }
+
+        if (change.Version == 0)
+        {
+            _state.Delete(was);
+        }
+        else
+        {
+            _state.Put(was, change.Key.Span, change.Value.Span, change.Lease is { } lease ? Grant(lease) : 0);
+        }
+
+        RemoveIfUnused(live.Lease);
+    }
+
+    /// <summary>Creates a lease, or updates its time to live.</summary>
+    /// <returns>The lease's id.</returns>
+    private long Grant(KvLease archived)
+    {
+        if (_state.Leases.Find(archived.Id) is not { } existing)
+        {
+            _state.Leases.Add(archived with { TtlMs = archived.TtlMs == 0 ? UnknownTtlMs : archived.TtlMs, RenewedMs = _state.ClusterTimeMs });
+        }
+        else if (archived.TtlMs != 0 && archived.TtlMs != existing.TtlMs)
+        {
+            _state.Leases.Renew(existing, _state.ClusterTimeMs, archived.TtlMs);
+        }
+
+        return archived.Id;
+    }
+
+    private void RemoveIfUnused(long leaseId)
+    {
+        if (_state.Leases.Find(leaseId) is { Keys.Count: 0 } lease)
+        {
+            _state.Leases.Remove(lease);
+        }
+    }
+}

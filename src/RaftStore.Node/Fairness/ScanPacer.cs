@@ -1,0 +1,45 @@
+namespace RaftStore.Node.Fairness;
+
+/// <summary>Throttles long reads while they slow down urgent work, by pausing after each time slice. Not thread-safe.</summary>
+/// <remarks>A put passes through about ten threads on three nodes. If scans keep all processors busy, each of those threads must wait for a time slice, even if
+/// the queues are short. The only remedy is to leave processors idle, as CockroachDB's elastic CPU limiter does for backups.</remarks>
+internal sealed class ScanPacer
+{
+    /// <summary>The maximum ratio of pause to run time. With this value, a throttled seat still works at least a fifth of the time.</summary>
+    private const double MaxFactor = 4;
+
+    /// <summary>The half-life of the pause length, while no further slow request is reported.</summary>
+    private const double HalfLifeUs = 1_000_000;
+
+    /// <summary>Throttling ends when the ratio of pause to run time falls below this value, two to four seconds after the last slow request.</summary>
+    private const double MinFactor = 0.25;
+
+    /// <summary>The shortest pause. Timers are too coarse for shorter pauses, so those accumulate until they reach this length.</summary>
+    private const long MinPauseUs = 2000;
+
+    /// <summary>The longest pause. It is capped because a pause also delays clients that cause little load.</summary>
+    private const long MaxPauseUs = 20_000;
+
+    private double _factor;
+    private long _raisedUs;
+    private long _owedUs;
+
+    /// <summary>True while throttling. Set by a slow request, and cleared by the first time slice after the pauses have decayed. Any thread may read
+    /// this.</summary>
+    public bool IsPacing => _factor > 0;
+
+    /// <summary>Lengthens the pauses, because a request was slow.</summary>
+    public void SlowDown(long nowUs) => (_factor, _raisedUs) = (Math.Min(MaxFactor, FactorAt(nowUs) + 1), nowUs);
+
+    /// <summary>How long a seat stays empty after a time slice; usually zero.</summary>
+    public TimeSpan PauseAfter(long ranUs, long nowUs)
+    {
+        _factor = FactorAt(nowUs) < MinFactor ? 0 : _factor;
+        _owedUs += (long)(ranUs * FactorAt(nowUs));
+        long pauseUs = _owedUs < MinPauseUs ? 0 : Math.Min(_owedUs, MaxPauseUs);
+        _owedUs = pauseUs == 0 ? _owedUs : 0;
+        return TimeSpan.FromMicroseconds(pauseUs);
+    }
+
+    private double FactorAt(long nowUs) => _factor * Math.Pow(0.5, (nowUs - _raisedUs) / HalfLifeUs);
+}

@@ -1,0 +1,85 @@
+using RaftStore.Node.Loop;
+using RaftStore.Node.Messages;
+
+namespace RaftStore.Node.Jobs;
+
+/// <summary>Asks the members which <see cref="RulesVersion"/> they support. On the leader of a new cluster, it also raises the version to
+/// <see cref="NodeOptions.BootstrapRulesVersion"/>. Only an operator raises the version further, because doing so prevents a downgrade. Event loop
+/// only.</summary>
+/// <remarks>All members, learners included, must respond in the same round. Responses from earlier rounds do not count, because a member may have been
+/// downgraded since. A read replica counts only if it responds.</remarks>
+internal sealed class RulesVersionUpgrader(LoopContext context, PeerRpc rpc, JobProposer proposer) : LoopComponent
+{
+    /// <summary>The interval between polls of the members. It is short so that a new cluster, which starts at rules version 1, is upgraded quickly.</summary>
+    private const int IntervalMs = 100;
+
+    private readonly RulesVersion _target = (RulesVersion)Math.Min((int)context.Options.BootstrapRulesVersion, (int)context.Options.MaxRulesVersion);
+    private bool _isPolling;
+    private long _nextRoundMs = long.MinValue;
+
+    public override void Register(InputRouter inputs) => inputs.Add<RulesVersionsInput>(Handle);
+
+    public override void Submit()
+    {
+        if (_isPolling || context.NowMs < _nextRoundMs || !proposer.IsFree)
+        {
+            return;
+        }
+
+        _nextRoundMs = context.NowMs + IntervalMs;
+        if (context.Rules < _target)
+        {
+            _isPolling = true;
+            Poll(Raise);
+        }
+    }
+
+    private void Handle(RulesVersionsInput input) => Poll(supported => context.Respond(input.Completion, supported));
+
+    /// <summary>Calls <paramref name="done"/> once, with each member's newest supported version. Members have one election timeout to respond.</summary>
+    private void Poll(Action<IReadOnlyDictionary<NodeId, RulesVersion>> done)
+    {
+        Dictionary<NodeId, RulesVersion> supported = [];
+        int pending = context.Core.Configuration.Members.Length;
+        foreach (NodeId member in context.Core.Configuration.Members.Select(member => member.Id))
+        {
+            if (member == context.Self)
+            {
+                Record(member, context.Options.MaxRulesVersion);
+                continue;
+            }
+
+            ClusterStatusRequest request = new(context.Self, member, context.Core.Term, context.Ids.Next());
+            long deadlineMs = context.NowMs + context.Options.Raft.MinElectionTimeoutMs;
+            if (!rpc.TrySend<ClusterStatusResponse>(request, deadlineMs, response => Record(member, response?.MaxRulesVersion)))
+            {
+                Record(member, newest: null);
+            }
+        }
+
+        void Record(NodeId member, RulesVersion? newest)
+        {
+            if (newest is { } version)
+            {
+                // A build that predates rules versions reports 0.
+                supported[member] = version < RulesVersion.V1 ? RulesVersion.V1 : version;
+            }
+
+            if (--pending == 0)
+            {
+                done(supported);
+            }
+        }
+    }
+
+    private void Raise(IReadOnlyDictionary<NodeId, RulesVersion> supported)
+    {
+        _isPolling = false;
+        RulesVersion common = context.Core.Configuration.Members
+            .Select(each => supported.GetValueOrDefault(each.Id, each.IsReadReplica ? _target : RulesVersion.V1)).Append(_target).Min();
+        if (common > context.Rules)
+        {
+            proposer.TryPropose(new UpgradeRulesCommand(common));
+        }
+    }
+}

@@ -1,0 +1,47 @@
+using RaftStore.Node.Codec;
+using RaftStore.Node.Messages;
+
+namespace RaftStore.Node.Writes;
+
+/// <summary>Caches the latest responses to one member's forwarded writes, so that lost responses can be resent. Event loop only.</summary>
+internal sealed class ForwardResponseCache
+{
+    /// <summary>How many responses are kept. A member's ids are consecutive, so a response is evicted after this many newer responses. At 10,000 writes per
+    /// second, a response stays cached for 0.4 s: twice as long as a member waits before asking for it again.</summary>
+    public const int MaxResponses = 4096;
+
+    /// <summary>The size limit for a cached response. A longer response, such as one with a key's previous value, is not cached. If such a response is lost,
+    /// the outcome is reported as unknown.</summary>
+    public const int MaxResponseBytes = 2 << 10;
+
+    private readonly ForwardedResult[] _responses = new ForwardedResult[MaxResponses];
+
+    public ForwardResponseCache() => Array.Fill(_responses, Unknown(ulong.MaxValue));
+
+    public void Add(in ForwardedResult response)
+    {
+        ref ForwardedResult slot = ref _responses[response.Id % MaxResponses];
+        if (!IsLater(slot.Id, response.Id))
+        {
+            slot = ForwardCodec.BytesOf(response) <= MaxResponseBytes ? response : Unknown(response.Id);
+        }
+    }
+
+    /// <summary>Finds the cached response to a forwarded write. The leader must have received the write.</summary>
+    /// <returns>Null while the write is pending.</returns>
+    public ForwardedResult? Find(ulong id)
+    {
+        ForwardedResult held = _responses[id % MaxResponses];
+        if (held.Id == id)
+        {
+            return held;
+        }
+
+        // A later write's response may have overwritten the requested one. In that case, report the outcome as unknown.
+        return IsLater(held.Id, id) ? Unknown(id) : null;
+    }
+
+    private static bool IsLater(ulong id, ulong than) => id >> 32 == than >> 32 && id > than;
+
+    private static ForwardedResult Unknown(ulong id) => new(id, ForwardOutcome.Unknown, default);
+}

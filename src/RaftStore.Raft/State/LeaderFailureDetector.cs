@@ -1,0 +1,46 @@
+using RaftStore.Raft.Quorum;
+
+namespace RaftStore.Raft.State;
+
+/// <summary>Detects a failed leader from closed and refused connections (ADR 32). Detection only starts a pre-vote sooner, so a false positive cannot break
+/// safety.</summary>
+internal sealed class LeaderFailureDetector(CoreState state)
+{
+    /// <summary>Disconnects up to this many heartbeat intervals before the leader's last message count as part of the same failure.</summary>
+    private const int CoincidenceHeartbeats = 2;
+
+    // One item per voter at most.
+    private readonly List<(NodeId Voter, long AtMs)> _disconnects = [];
+    private (NodeId Leader, long Term) _suspected;
+
+    /// <summary>This term's leader if it is suspected to be down, or none. Suspicion ends a minimum election timeout after its last message.</summary>
+    public NodeId Suspect
+        => _suspected.Term == state.Term && state.NowMs - state.LeaderSeenMs < state.Options.MinElectionTimeoutMs ? _suspected.Leader : NodeId.None;
+
+    /// <summary>Records that a peer's connections to this node have ended.</summary>
+    public void Disconnected(NodeId peer)
+    {
+        _disconnects.RemoveAll(item => item.Voter == peer || !state.Configuration.IsVoter(item.Voter));
+        if (state.Configuration.IsVoter(peer))
+        {
+            _disconnects.Add((peer, state.NowMs));
+        }
+    }
+
+    /// <summary>Makes the leader of this term the <see cref="Suspect"/>.</summary>
+    public void Accuse(NodeId leader) => _suspected = (leader, state.Term);
+
+    /// <summary>True if the voters that are still connected form a quorum without the leader. Otherwise the fault is probably in a proxy or in the network, and
+    /// the leader may be healthy.</summary>
+    public bool IsConclusive(NodeId leader)
+    {
+        long sinceMs = state.LeaderSeenMs - ((long)CoincidenceHeartbeats * state.Options.HeartbeatIntervalMs);
+        VoteTally connected = new(state.Configuration);
+        foreach (NodeId voter in state.Configuration.AllVoterIds)
+        {
+            connected.OnResponse(voter, granted: voter != leader && !_disconnects.Exists(item => item.Voter == voter && item.AtMs >= sinceMs));
+        }
+
+        return connected.IsWon;
+    }
+}

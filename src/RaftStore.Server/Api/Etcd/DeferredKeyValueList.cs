@@ -1,0 +1,137 @@
+using System.Numerics;
+using RaftStore.Cluster.Limits;
+using RaftStore.Etcd;
+using RaftStore.Kv.Mvcc;
+using RaftStore.Server.Middleware;
+
+namespace RaftStore.Server.Api.Etcd;
+
+/// <summary>A placeholder in a response for items that are still in the store. The items are encoded directly from the store while the client reads.
+/// Serializers see the placeholder as an empty list.</summary>
+internal sealed class DeferredKeyValueList : List<KeyValue>
+{
+    /// <summary>How many items to measure before yielding to other requests. This takes about as long as sending one chunk.</summary>
+    private const int ItemsPerTimeSlice = 8192;
+
+    private readonly RangeCursor _cursor;
+    private int _items;
+    private int _sliceEnd = ItemsPerTimeSlice;
+
+    private DeferredKeyValueList(RangeCursor cursor) => _cursor = cursor;
+
+    /// <summary>The encoded length of all items, in bytes.</summary>
+    public long EncodedBytes { get; private set; }
+
+    /// <summary>The encoded length of the longest item, in bytes.</summary>
+    public int LongestBytes { get; private set; }
+
+    /// <summary>Reads the items of a short range now. For a long range, computes their size and defers reading until the response is sent. Deferred items
+    /// require the reader to stay open until the request ends.</summary>
+    /// <returns>The items, and whether the query's limit excluded any items.</returns>
+    public static async ValueTask<(List<KeyValue> Items, bool More)> ReadAsync(EtcdCall call, RangeCursor cursor, MemoryLimiter responses)
+    {
+        if (call.Http is { } http && cursor.MeasureSorting() is > MessageMemoryLimiter.FreeBytes and long sortingBytes
+            && await responses.HoldAsync(http, sortingBytes) is { } refused)
+        {
+            throw EtcdErrors.OfMemory(refused);
+        }
+
+        DeferredKeyValueList items = new(cursor);
+        while (!cursor.Visit(items.Measure))
+        {
+            items._sliceEnd += ItemsPerTimeSlice;
+            await (call.Http?.NextTimeSlice() ?? default);
+        }
+
+        bool more = cursor.More;
+        cursor.Reset();
+        return (call.Http is null || items.EncodedBytes <= MessageMemoryLimiter.FreeBytes ? items.Read() : items, more);
+    }
+
+    /// <summary>Finds all deferred lists in a response.</summary>
+    public static IEnumerable<DeferredKeyValueList> In(object? response) => response switch
+    {
+        RangeResponse { Kvs: DeferredKeyValueList items } => [items],
+        DeleteRangeResponse { PrevKvs: DeferredKeyValueList items } => [items],
+        TxnResponse { Responses: { } parts } => parts.SelectMany(part => In(part.ResponseRange ?? part.ResponseDeleteRange ?? (object?)part.ResponseTxn)),
+        _ => [],
+    };
+
+    /// <summary>The length of a number as a protobuf varint, in bytes.</summary>
+    public static int LengthOf(long number) => (BitOperations.Log2(unchecked((ulong)number) | 1) / 7) + 1;
+
+    /// <summary>Writes a protobuf field's tag, followed by the field's numeric value or its length.</summary>
+    /// <param name="field">The field number, which must be below 16.</param>
+    /// <returns>The rest of the span.</returns>
+    public static Span<byte> WriteField(Span<byte> target, int field, long number, bool isLength)
+    {
+        int length = 0;
+        target[length++] = (byte)((field << 3) | (isLength ? 2 : 0));
+        ulong rest = unchecked((ulong)number);
+        for (; rest >= 0x80; rest >>= 7)
+        {
+            target[length++] = unchecked((byte)(rest | 0x80));
+        }
+
+        target[length++] = (byte)rest;
+        return target[length..];
+    }
+
+    /// <summary>Enumerates the items, copying each one out of the store.</summary>
+    public IEnumerable<KeyValue> Items() => _cursor.Items().Select(item => item.ToMessage());
+
+    /// <summary>Encodes the next chunk of items as a repeated field. A chunk has about <see cref="ResponseMemoryLimiter.ChunkBytes"/> bytes.</summary>
+    /// <returns>True if the last item has been written.</returns>
+    public bool WriteChunk(IBufferWriter<byte> target, int field)
+    {
+        int written = 0;
+        return _cursor.Visit((in KvItemSpan item) =>
+        {
+            if (written >= ResponseMemoryLimiter.ChunkBytes)
+            {
+                return false;
+            }
+
+            written += Write(target, field, item);
+            return true;
+        });
+    }
+
+    /// <summary>The length of a <see cref="KeyValue"/>. Fields with their default value are left out.</summary>
+    private static int LengthOf(in KvItemSpan item) => FieldLength(item.Key.Length) + item.Key.Length + FieldLength(item.CreateRevision)
+        + FieldLength(item.ModRevision) + FieldLength(item.Version) + FieldLength(item.ValueLength) + item.ValueLength + FieldLength(item.Lease);
+
+    private static int FieldLength(long number) => number == 0 ? 0 : 1 + LengthOf(number);
+
+    private static int Write(IBufferWriter<byte> target, int field, in KvItemSpan item)
+    {
+        int length = LengthOf(item);
+        int total = FieldLength(length) + length;
+        Span<byte> rest = WriteField(target.GetSpan(total), field, length, isLength: true);
+        rest = WriteField(rest, 1, item.Key.Length, isLength: true);
+        item.Key.CopyTo(rest);
+        rest = rest[item.Key.Length..];
+        rest = WriteField(rest, 2, item.CreateRevision, isLength: false);
+        rest = WriteField(rest, 3, item.ModRevision, isLength: false);
+        rest = WriteField(rest, 4, item.Version, isLength: false);
+        rest = item.ValueLength == 0 ? rest : WriteField(rest, 5, item.ValueLength, isLength: true);
+        item.CopyValueTo(rest);
+        _ = item.Lease == 0 ? rest : WriteField(rest[item.ValueLength..], 6, item.Lease, isLength: false);
+        target.Advance(total);
+        return total;
+    }
+
+    private bool Measure(in KvItemSpan item)
+    {
+        if (_items == _sliceEnd)
+        {
+            return false;
+        }
+
+        int length = LengthOf(item);
+        (_items, LongestBytes, EncodedBytes) = (_items + 1, Math.Max(LongestBytes, length), EncodedBytes + FieldLength(length) + length);
+        return true;
+    }
+
+    private List<KeyValue> Read() => _items == 0 ? [] : [.. Items()];
+}

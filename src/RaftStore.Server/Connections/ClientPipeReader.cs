@@ -1,0 +1,76 @@
+using System.Runtime.CompilerServices;
+using RaftStore.Node.Runtime;
+using RaftStore.Node.Threads;
+using RaftStore.Services.Limits;
+
+namespace RaftStore.Server.Connections;
+
+/// <summary>Reads the requests of one connection. Kestrel reads inline, either on the shared socket thread or, after a response, on the event loop. A client
+/// that never stops sending must not block those threads, so its reads eventually move to the thread pool.</summary>
+internal sealed class ClientPipeReader(PipeReader input, ClientByteCounter? meter, ActiveClientCounter clients) : PipeReader
+{
+    /// <summary>How many reads may run inline before reading moves to the thread pool. An ordinary request takes one or two reads.</summary>
+    public const int ReadsAtOnce = 64;
+
+    private int _reads;
+    private int _noted;
+
+    /// <summary>True during the TLS handshake. The handshake is slow, so every read moves to the thread pool.</summary>
+    public bool IsInHandshake { get; set; }
+
+    /// <inheritdoc/>
+    public override ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
+    {
+        clients.Note(ref _noted);
+        ValueTask<ReadResult> reading = input.ReadAsync(cancellationToken);
+        reading = meter is null ? reading : ReadAndCountAsync(reading, meter);
+        bool mustLeave = IsInHandshake || ++_reads % ReadsAtOnce == 0 || (reading.IsCompleted && NodeRuntime.IsEventLoopThread);
+        return mustLeave ? ReadElsewhereAsync(reading) : reading;
+    }
+
+    /// <inheritdoc/>
+    public override bool TryRead(out ReadResult result)
+    {
+        bool isThere = input.TryRead(out result);
+        if (isThere)
+        {
+            meter?.Received(result.Buffer);
+        }
+
+        return isThere;
+    }
+
+    /// <inheritdoc/>
+    public override void AdvanceTo(SequencePosition consumed) => AdvanceTo(consumed, consumed);
+
+    /// <inheritdoc/>
+    public override void AdvanceTo(SequencePosition consumed, SequencePosition examined)
+    {
+        meter?.Consumed(consumed);
+        input.AdvanceTo(consumed, examined);
+    }
+
+    /// <inheritdoc/>
+    public override void CancelPendingRead() => input.CancelPendingRead();
+
+    /// <inheritdoc/>
+    public override void Complete(Exception? exception = null) => input.Complete(exception);
+
+    /// <inheritdoc/>
+    public override ValueTask CompleteAsync(Exception? exception = null) => input.CompleteAsync(exception);
+
+    private static async ValueTask<ReadResult> ReadAndCountAsync(ValueTask<ReadResult> reading, ClientByteCounter meter)
+    {
+        ReadResult result = await reading;
+        meter.Received(result.Buffer);
+        return result;
+    }
+
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private static async ValueTask<ReadResult> ReadElsewhereAsync(ValueTask<ReadResult> reading)
+    {
+        ReadResult result = await reading;
+        await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
+        return result;
+    }
+}

@@ -1,0 +1,104 @@
+using System.Runtime.CompilerServices;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Http.Features;
+using RaftStore.Cluster.Limits;
+
+namespace RaftStore.Server.Connections;
+
+/// <summary>Counts the frames of an HTTP/2 connection, and closes the connection if they exceed the <see cref="Http2FrameRateLimiter"/>.</summary>
+internal sealed class Http2FrameCountingReader(
+    ConnectionContext connection, IDuplexPipe transport, ClientPipeWriter output, Http2FrameRateLimiter budget, ILogger log)
+    : PipeReader, IDuplexPipe
+{
+    /// <summary>How long reading pauses before a flooding connection is closed.</summary>
+    private const int PauseMs = 1000;
+
+    private const int PollIntervalMs = 10;
+
+    private static readonly LogThrottle Floods = new(intervalMs: 10_000);
+
+    private ReadOnlySequence<byte> _read;
+    private bool _isOverBudget;
+
+    /// <inheritdoc/>
+    public PipeReader Input => this;
+
+    /// <inheritdoc/>
+    public PipeWriter Output => transport.Output;
+
+    /// <summary>Inserts a new instance in front of Kestrel if the connection uses HTTP/2.</summary>
+    /// <param name="maxStreams">How many streams the connection may have open.</param>
+    public static void Attach(ConnectionContext connection, int maxStreams, ILogger log)
+    {
+        if (Http2Detection.IsHttp2(connection))
+        {
+            Http2FrameRateLimiter budget = new(maxStreams);
+            connection.Transport = new Http2FrameCountingReader(
+                connection, connection.Transport, connection.Features.GetRequiredFeature<ClientPipeWriter>(), budget, log);
+            connection.Features.Set(budget);
+            connection.Features.Set(new LongRunningRequestLimiter(maxStreams));
+        }
+    }
+
+    /// <inheritdoc/>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    public override async ValueTask<ReadResult> ReadAsync(CancellationToken cancellationToken = default)
+    {
+        if (_isOverBudget)
+        {
+            await CloseIfFloodAsync(cancellationToken);
+        }
+
+        ReadResult result = await transport.Input.ReadAsync(cancellationToken);
+        _read = result.Buffer;
+        return result;
+    }
+
+    /// <inheritdoc/>
+    public override bool TryRead(out ReadResult result)
+    {
+        bool isThere = transport.Input.TryRead(out result);
+        _read = result.Buffer;
+        return isThere;
+    }
+
+    /// <inheritdoc/>
+    public override void AdvanceTo(SequencePosition consumed) => AdvanceTo(consumed, consumed);
+
+    /// <inheritdoc/>
+    public override void AdvanceTo(SequencePosition consumed, SequencePosition examined)
+    {
+        _isOverBudget = !budget.TryTake(_read.Slice(0, consumed), output.SentBytes, Environment.TickCount64);
+        _read = default;
+        transport.Input.AdvanceTo(consumed, examined);
+    }
+
+    /// <inheritdoc/>
+    public override void CancelPendingRead() => transport.Input.CancelPendingRead();
+
+    /// <inheritdoc/>
+    public override void Complete(Exception? exception = null) => transport.Input.Complete(exception);
+
+    /// <inheritdoc/>
+    public override ValueTask CompleteAsync(Exception? exception = null) => transport.Input.CompleteAsync(exception);
+
+    /// <summary>Pauses reading, then closes the connection if it still exceeds the budget. The pause gives the server time to admit a gRPC call. Once it has,
+    /// the client's cancellations no longer count against the budget.</summary>
+    private async Task CloseIfFloodAsync(CancellationToken cancellationToken)
+    {
+        for (int waitedMs = 0; budget.IsFlood && waitedMs < PauseMs; waitedMs += PollIntervalMs)
+        {
+            await Task.Delay(PollIntervalMs, cancellationToken);
+        }
+
+        _isOverBudget = false;
+        if (budget.IsFlood)
+        {
+            connection.Abort();
+            if (Floods.TryPass(Environment.TickCount64, out _))
+            {
+                ClientLog.Flood(log, connection.RemoteEndPoint, Http2FrameRateLimiter.WastePerSecond);
+            }
+        }
+    }
+}

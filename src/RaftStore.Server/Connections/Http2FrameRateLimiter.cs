@@ -1,0 +1,144 @@
+using System.Buffers.Binary;
+
+namespace RaftStore.Server.Connections;
+
+/// <summary>Limits HTTP/2 frames that cause work but carry no request, per connection (RFC 9113 §10.5). Request limits do not count these frames,
+/// and Kestrel accepts any number of them. This class reads only the frame headers; Kestrel validates the frames.</summary>
+/// <remarks>
+/// <code>
+///  0  u24  bytes after this header, big-endian
+///  3  u8   type
+///  4  u8   flags
+///  5  u32  stream, big-endian
+/// </code>
+/// </remarks>
+/// <param name="maxStreams">How many streams the connection may have open.</param>
+internal sealed class Http2FrameRateLimiter(int maxStreams)
+{
+    /// <summary>How many unnecessary frames, such as empty DATA frames, a client may send per second. Ordinary clients send only a few.</summary>
+    public const int WastePerSecond = 1000;
+
+    private const int PrefaceBytes = 24;
+    private const int HeaderBytes = 9;
+    private const byte EndStreamFlag = 1;
+    private const byte PaddedFlag = 8;
+    private const int MaxPaddingBytes = 256;
+
+    /// <summary>The size of a SETTINGS frame that contains every setting. A longer frame can only contain duplicates, so it is charged as several
+    /// frames.</summary>
+    private const int MaxSettingsBytes = 64;
+
+    /// <summary>The control frames that a client may always send per stream: a priority, a window update and a reset.</summary>
+    private const int RepliesPerStream = 3;
+
+    /// <summary>The client may send one control frame for every this many bytes that the server sends. That allows two window updates even for the smallest
+    /// DATA frame (10 bytes).</summary>
+    private const int SentBytesPerReply = 5;
+
+    private readonly byte[] _header = new byte[HeaderBytes];
+    private int _headerBytes;
+    private long _skipBytes = PrefaceBytes;
+    private int _lastStream;
+    private int _lastStreamBeforeRead;
+    private bool _readHasPing;
+    private long _replies;
+    private long _second;
+    private int _waste;
+    private int _rapidResets;
+    private int _unservedStreams;
+    private int _requests;
+    private volatile bool _isGrpcClient;
+
+    private enum FrameType : byte
+    {
+        Data = 0,
+        Headers = 1,
+        Priority = 2,
+        Reset = 3,
+        Settings = 4,
+        Ping = 6,
+        WindowUpdate = 8,
+    }
+
+    /// <summary>True if the frames in the current second exceed the budget. The value can become false again after <see cref="NoteGrpcCall"/>, which exempts
+    /// the client's resets and unserved streams.</summary>
+    /// <remarks>The budget lets a client open the maximum number of streams at once, before any of them is served.</remarks>
+    public bool IsFlood => _isGrpcClient ? _waste > WastePerSecond : _waste + _rapidResets > WastePerSecond || _unservedStreams > maxStreams + WastePerSecond;
+
+    /// <summary>Records a valid request. Every new stream counts against the budget until this method is called for it, because Kestrel does not report
+    /// malformed streams. Thread-safe.</summary>
+    public void NoteRequest() => Interlocked.Increment(ref _requests);
+
+    /// <summary>Records that a gRPC call was admitted. The client may then cancel any number of calls. A cancelled call costs no more than a completed call,
+    /// and closing the connection would fail all the client's other calls. Thread-safe.</summary>
+    public void NoteGrpcCall() => _isGrpcClient = true;
+
+    /// <summary>Counts the frames in the next bytes from the client. The bytes may begin or end in the middle of a frame.</summary>
+    /// <param name="read">Bytes that arrived together.</param>
+    /// <param name="sentBytes">How many bytes the server has sent so far.</param>
+    /// <param name="nowMs">A monotonic time.</param>
+    /// <returns>False if the client is flooding the connection.</returns>
+    public bool TryTake(in ReadOnlySequence<byte> read, long sentBytes, long nowMs)
+    {
+        if (nowMs / 1000 != _second)
+        {
+            (_second, _waste, _rapidResets, _unservedStreams) = (nowMs / 1000, 0, 0, 0);
+        }
+
+        _unservedStreams -= Interlocked.Exchange(ref _requests, 0);
+        (_lastStreamBeforeRead, _readHasPing) = (_lastStream, false);
+        SequenceReader<byte> reader = new(read);
+        while (TryReadHeader(ref reader))
+        {
+            _skipBytes = BinaryPrimitives.ReadUInt32BigEndian(_header) >> 8;
+            _waste += IsWaste(lengthBytes: _skipBytes, sentBytes) ? 1 : 0;
+            _waste += (FrameType)_header[3] == FrameType.Settings ? (int)_skipBytes / MaxSettingsBytes : 0;
+        }
+
+        return !IsFlood;
+    }
+
+    private bool TryReadHeader(ref SequenceReader<byte> reader)
+    {
+        long skipped = Math.Min(_skipBytes, reader.Remaining);
+        reader.Advance(skipped);
+        _skipBytes -= skipped;
+        while (reader.TryRead(out _header[_headerBytes]))
+        {
+            if (++_headerBytes == HeaderBytes)
+            {
+                _headerBytes = 0;
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    private bool IsWaste(long lengthBytes, long sentBytes)
+    {
+        int stream = BinaryPrimitives.ReadInt32BigEndian(_header.AsSpan(5)) & int.MaxValue;
+        switch ((FrameType)_header[3])
+        {
+            case FrameType.Data:
+                return lengthBytes <= ((_header[4] & PaddedFlag) == 0 ? 0 : MaxPaddingBytes) && (_header[4] & EndStreamFlag) == 0;
+            case FrameType.Headers when stream > _lastStream:
+                _lastStream = stream;
+                _replies -= RepliesPerStream;
+                _unservedStreams++;
+                return false;
+            case FrameType.Ping when !_readHasPing:
+                // Allow one ping per read. gRPC sends thousands of pings a second to measure the link, but waits for each response.
+                _readHasPing = true;
+                return false;
+            case FrameType.Reset when stream > _lastStreamBeforeRead:
+                // Rapid reset (CVE-2023-44487): the client never wanted a response.
+                _rapidResets++;
+                return false;
+            case FrameType.Reset or FrameType.WindowUpdate or FrameType.Priority:
+                return ++_replies > sentBytes / SentBytesPerReply;
+            default:
+                return true;
+        }
+    }
+}

@@ -1,0 +1,174 @@
+using RaftStore.Kv;
+using RaftStore.Kv.Mvcc;
+
+namespace RaftStore.Services.Inspection;
+
+/// <summary>A key, or a prefix that ends with <c>/</c>.</summary>
+/// <param name="Bytes">The size of the current keys and values; null if it was not measured.</param>
+internal sealed record PrefixNode(byte[] Key, bool IsPrefix, long Keys, long? Bytes);
+
+/// <summary>The size of a prefix at a revision, and the largest keys and prefixes below it, largest first.</summary>
+internal sealed record PrefixUsage(long Revision, long Keys, long Bytes, IReadOnlyList<PrefixNode> Largest);
+
+/// <summary>Shows keys as a tree, with <c>/</c> as the separator. The caller must be allowed to read the whole prefix. Thread-safe.</summary>
+internal sealed class KeyTreeService(TimeProvider? time = null) : IDisposable
+{
+    internal const int MaxLargest = 20;
+
+    /// <summary>How long a result is cached, per key scanned. A million keys give one minute, so scans use well below 1% of a core.</summary>
+    internal static readonly TimeSpan CachedPerKey = TimeSpan.FromMicroseconds(60);
+
+    /// <summary>The maximum number of cached scan results, which is enough for a few open dashboards.</summary>
+    private const int MaxCached = 8;
+
+    /// <summary>A scan pauses after this many keys (less than a millisecond of work), so that it does not delay requests.</summary>
+    private const int KeysPerSlice = 4096;
+
+    /// <summary>A page ends once its keys have this many bytes.</summary>
+    private const int MaxPageBytes = 256 << 10;
+
+    private readonly TimeProvider _time = time ?? TimeProvider.System;
+    private readonly SemaphoreSlim _scanning = new(1);
+    private volatile CachedPrefixUsage[] _cache = [];
+
+    /// <summary>Lists one level below a prefix. Each entry takes O(log n), however many keys are below it.</summary>
+    /// <param name="from">The first key to consider; empty for the first page.</param>
+    /// <param name="next">The value of <paramref name="from"/> for the next page; null on the last page.</param>
+    public static List<PrefixNode> List(KvReader reader, byte[] prefix, byte[] from, int limit, out byte[]? next)
+    {
+        KeyRange all = KeyRange.Prefix(prefix);
+        List<PrefixNode> entries = [];
+        int bytes = 0;
+        ReadOnlyMemory<byte>? start = from.AsSpan().SequenceCompareTo(prefix) > 0 ? from : prefix;
+        while (start is not null && First(reader, all with { Start = start.Value }) is { } first)
+        {
+            (int length, bool isPrefix) = LevelOf(first.Key, prefix.Length);
+            byte[] name = first.Key[..length];
+            if (entries.Count == limit || bytes >= MaxPageBytes)
+            {
+                next = name;
+                return entries;
+            }
+
+            KeyRange below = isPrefix ? KeyRange.Prefix(name) : KeyRange.Only(name);
+            entries.Add(isPrefix ? new PrefixNode(name, IsPrefix: true, reader.Read(new RangeQuery(below)).Count(), Bytes: null) : first);
+            (start, bytes) = (below.End, bytes + length);
+        }
+
+        next = null;
+        return entries;
+    }
+
+    /// <summary>Measures a prefix exactly, or returns a cached result. Scans run one at a time, and release the store's lock every 256 keys.</summary>
+    public async Task<PrefixUsage> MeasureAsync(KvReader reader, byte[] prefix, CancellationToken cancellationToken)
+    {
+        reader.View.Demand(KeyRange.Prefix(prefix));
+        if (FindCached(prefix, reader.View.Revision) is { } cached)
+        {
+            return cached;
+        }
+
+        await _scanning.WaitAsync(cancellationToken);
+        try
+        {
+            if (FindCached(prefix, reader.View.Revision) is { } justMeasured)
+            {
+                return justMeasured;
+            }
+
+            PrefixUsage usage = await ScanAsync(reader, KeyRange.Prefix(prefix), cancellationToken);
+            _cache = [new(prefix, usage, _time.GetTimestamp()), .. _cache.Where(old => !old.Prefix.SequenceEqual(prefix)).Take(MaxCached - 1)];
+            return usage;
+        }
+        finally
+        {
+            _scanning.Release();
+        }
+    }
+
+    /// <inheritdoc/>
+    public void Dispose() => _scanning.Dispose();
+
+    private static async Task<PrefixUsage> ScanAsync(KvReader reader, KeyRange range, CancellationToken cancellationToken)
+    {
+        // Skip the levels that all keys share, such as Kubernetes' "/registry/".
+        ReadOnlySpan<byte> first = First(reader, range)?.Key;
+        int shared = first[..first.CommonPrefixLength(First(reader, range, isReverse: true)?.Key)].LastIndexOf((byte)'/') + 1;
+        LargestPrefixTracker parts = new(Math.Max(shared, range.Start.Length));
+        RangeCursor cursor = reader.Read(new RangeQuery(range));
+        int left = KeysPerSlice;
+        while (!cursor.Visit((in KvItemSpan item) => left-- > 0 && parts.Add(item)))
+        {
+            await Task.Delay(1, cancellationToken);
+            left = KeysPerSlice;
+        }
+
+        return parts.Finish(reader.View.Revision);
+    }
+
+    private static PrefixNode? First(KvReader reader, KeyRange range, bool isReverse = false)
+    {
+        PrefixNode? first = null;
+        reader.Read(new RangeQuery(range) { IsDescending = isReverse }).Visit((in KvItemSpan item) =>
+        {
+            first = new PrefixNode(item.Key.ToArray(), IsPrefix: false, Keys: 1, item.Length);
+            return false;
+        });
+        return first;
+    }
+
+    /// <summary>Finds the end of a key's next level, which is the first slash after the prefix. If there is no slash, the level is the whole key.</summary>
+    private static (int Length, bool IsPrefix) LevelOf(ReadOnlySpan<byte> key, int prefixLength) =>
+        key[prefixLength..].IndexOf((byte)'/') is >= 0 and int slash ? (prefixLength + slash + 1, true) : (key.Length, false);
+
+    private PrefixUsage? FindCached(byte[] prefix, long revision) => Array.Find(_cache, cached => cached.Prefix.SequenceEqual(prefix)
+        && (cached.Usage.Revision >= revision || _time.GetElapsedTime(cached.Timestamp) < CachedPerKey * cached.Usage.Keys))?.Usage;
+
+    private sealed record CachedPrefixUsage(byte[] Prefix, PrefixUsage Usage, long Timestamp);
+
+    /// <summary>Sums the sizes of sorted keys by subtree. Subtrees arrive one after another, so only the current one and the largest ones are stored.</summary>
+    private sealed class LargestPrefixTracker(int prefixLength)
+    {
+        private readonly PriorityQueue<PrefixNode, long> _largest = new();
+        private readonly byte[] _name = new byte[HardLimits.MaxKeyBytes];
+        private (int Length, bool IsPrefix) _level;
+        private (long Keys, long Bytes) _part;
+        private (long Keys, long Bytes) _total;
+
+        /// <returns>Always true.</returns>
+        public bool Add(in KvItemSpan item)
+        {
+            if (!_level.IsPrefix || !item.Key.StartsWith(_name.AsSpan(0, _level.Length)))
+            {
+                EndPart();
+                _level = LevelOf(item.Key, prefixLength);
+                item.Key[.._level.Length].CopyTo(_name);
+            }
+
+            _part = (_part.Keys + 1, _part.Bytes + item.Length);
+            return true;
+        }
+
+        public PrefixUsage Finish(long revision)
+        {
+            EndPart();
+            return new PrefixUsage(revision, _total.Keys, _total.Bytes,
+                [.. _largest.UnorderedItems.OrderByDescending(part => part.Priority).Select(part => part.Element)]);
+        }
+
+        private void EndPart()
+        {
+            if (_part.Keys > 0 && (_largest.Count < MaxLargest || _part.Bytes > _largest.Peek().Bytes))
+            {
+                _largest.Enqueue(new PrefixNode(_name[.._level.Length], _level.IsPrefix, _part.Keys, _part.Bytes), _part.Bytes);
+            }
+
+            if (_largest.Count > MaxLargest)
+            {
+                _largest.Dequeue();
+            }
+
+            (_total, _part) = ((_total.Keys + _part.Keys, _total.Bytes + _part.Bytes), default);
+        }
+    }
+}

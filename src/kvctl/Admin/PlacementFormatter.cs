@@ -1,0 +1,50 @@
+using RaftStore.Contracts;
+using RaftStore.Kvctl.Sessions;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Admin;
+
+/// <summary>Zones and leader priorities in the output of <c>status</c> and <c>member list</c>. A column appears only if some member has a value.</summary>
+internal static class PlacementFormatter
+{
+    public static string[] Headings(ClusterStatus? cluster) => Columns(cluster, "zone", "priority");
+
+    public static string[] Cells(ClusterStatus? cluster, ClusterMember? member) =>
+        Columns(cluster, member?.Zone ?? "", member is null ? "" : (member.LeaderPriority ?? 0).ToString(CultureInfo.InvariantCulture));
+
+    /// <summary>Prints which zone outages the cluster can survive. Prints nothing if the voters have no zones.</summary>
+    public static void PrintSummary(Session session, ClusterStatus? cluster)
+    {
+        if (cluster?.ZoneSummary is { } summary)
+        {
+            session.Print(TextFormat.Wrap(TerminalEscaper.Line(summary), session.Io.IsOutputTerminal ? session.Io.TerminalWidth() : int.MaxValue) + "\n");
+        }
+    }
+
+    public static void Write(Utf8JsonWriter json, ClusterMember? member)
+    {
+        Json.WriteOptional(json, "zone", member?.Zone);
+        Json.WriteOptional(json, "leaderPriority", member?.LeaderPriority);
+        if (member?.ReadReplica == true)
+        {
+            json.WriteBoolean("readReplica", true);
+        }
+    }
+
+    public static void WriteZones(Utf8JsonWriter json, ClusterStatus? cluster)
+    {
+        if (cluster?.Zones is { } zones)
+        {
+            json.WritePropertyName("zones");
+            JsonSerializer.Serialize(json, zones, ApiJson.Default.IReadOnlyListZoneStatus);
+            Json.WriteOptional(json, "zoneSummary", cluster.ZoneSummary);
+        }
+    }
+
+    private static string[] Columns(ClusterStatus? cluster, string zone, string priority)
+    {
+        IReadOnlyList<ClusterMember> members = cluster?.Members ?? [];
+        string[] zones = members.Any(member => member.Zone is not null) ? [zone] : [];
+        return members.Any(member => member.LeaderPriority is not null) ? [.. zones, priority] : zones;
+    }
+}

@@ -1,0 +1,75 @@
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Doctor;
+
+/// <summary>The findings of all checks, and their two output formats.</summary>
+internal sealed class DoctorReport(ClusterDiagnostics cluster)
+{
+    /// <summary>The width of the label (severity and check name) in the text output.</summary>
+    private const int LabelWidth = 23;
+
+    private static readonly (string Name, Func<ClusterDiagnostics, IEnumerable<Finding>> Run)[] Checks =
+    [
+        ("members", ClusterChecks.Members),
+        ("zones", ClusterChecks.Zones),
+        ("agreement", ClusterChecks.Agreement),
+        ("versions", ClusterChecks.Versions),
+        ("sync", NodeChecks.Sync),
+        ("clock", NodeChecks.Clock),
+        ("limits", cluster => ClusterChecks.Quotas(cluster).Concat(NodeChecks.Limits(cluster))),
+        ("memory", NodeChecks.Memory),
+        ("certificates", NodeChecks.Certificates),
+        ("backups", ClusterChecks.Backups),
+    ];
+
+    /// <summary>At least one finding for each check.</summary>
+    public IReadOnlyList<Finding> Findings { get; } =
+        [.. Checks.SelectMany(check => Shown([.. check.Run(cluster)]).Select(finding => finding with { Check = check.Name }))];
+
+    /// <summary>The highest severity. Skipped checks do not count.</summary>
+    public Severity Verdict => Findings.Max(finding => finding.Severity == Severity.Skipped ? Severity.Ok : finding.Severity);
+
+    /// <summary>The findings as one line of JSON.</summary>
+    public string ToJson() => Json.Write(json =>
+    {
+        json.WriteString("verdict", NameOf(Verdict));
+        Json.WriteOptional(json, "clusterId", cluster.View.ClusterId);
+        json.WriteStartArray("findings");
+        foreach (Finding finding in Findings)
+        {
+            json.WriteStartObject();
+            json.WriteString("check", finding.Check);
+            json.WriteString("severity", NameOf(finding.Severity));
+            Json.WriteOptional(json, "member", finding.Member);
+            json.WriteString("message", finding.Message);
+            Json.WriteOptional(json, "advice", finding.Advice);
+            json.WriteEndObject();
+        }
+
+        json.WriteEndArray();
+    }) + "\n";
+
+    /// <summary>The findings as text, with control characters escaped.</summary>
+    /// <param name="width">The longest line, in characters.</param>
+    public string ToText(int width)
+    {
+        StringBuilder text = new(TerminalEscaper.Line(cluster.View.Headline) + "\n\n");
+        foreach (Finding finding in Findings)
+        {
+            string body = TerminalEscaper.Line(finding.Message) + (finding.Advice is null ? "" : "\n→ " + TerminalEscaper.Line(finding.Advice));
+            text.Append($"{NameOf(finding.Severity),-9}{finding.Check}".PadRight(LabelWidth))
+                .Append(TextFormat.Wrap(body, width - LabelWidth).Replace("\n", "\n" + new string(' ', LabelWidth), StringComparison.Ordinal)).Append('\n');
+        }
+
+        return $"{text}\n{Count(Severity.Error)}, {Count(Severity.Warning)}\n";
+
+        string Count(Severity severity) => TextFormat.Count(Findings.Count(finding => finding.Severity == severity), NameOf(severity));
+    }
+
+    private static string NameOf(Severity severity) => severity.ToString().ToLowerInvariant();
+
+    /// <summary>Returns a check's problems, worst first, or its summary if the check passed. A check without findings is reported as skipped.</summary>
+    private static IEnumerable<Finding> Shown(Finding[] findings) => findings.Length == 0
+        ? [Finding.Skipped("No member reported the data for this check.", "Start or upgrade the members, and run this again.")]
+        : findings.Where(finding => finding.Severity != Severity.Ok).OrderByDescending(finding => finding.Severity).DefaultIfEmpty(findings[^1]);
+}

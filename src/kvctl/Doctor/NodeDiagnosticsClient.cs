@@ -1,0 +1,65 @@
+using System.Text.Json.Serialization.Metadata;
+using RaftStore.Kvctl.Sessions;
+
+namespace RaftStore.Kvctl.Doctor;
+
+/// <summary>The response of one node to one GET.</summary>
+/// <param name="Body">Null if the request failed.</param>
+/// <param name="Status">The HTTP status; 0 if there was no usable response.</param>
+internal readonly record struct NodeHttpResponse<T>(T? Body, int Status)
+    where T : class
+{
+    /// <summary>A short reason for the failure. It never includes text from the node's response.</summary>
+    public string Failure => Status switch
+    {
+        0 => "no valid response",
+        401 or 403 => "permission denied",
+        404 => "its version is too old",
+        _ => $"HTTP status {Status}",
+    };
+}
+
+/// <summary>Sends GET requests to single nodes, without retries. A failure is a result, not an exception. Thread-safe.</summary>
+internal sealed class NodeDiagnosticsClient(Session session) : IDisposable
+{
+    /// <summary>The size limit of a response. The largest response, the metrics, is far below 1 MiB.</summary>
+    private const int MaxResponseBytes = 16 << 20;
+
+    private readonly HttpClient _http = new(new SocketsHttpHandler { AllowAutoRedirect = false, UseProxy = false, SslOptions = session.Tls ?? new() })
+    {
+        Timeout = session.Timeout,
+        MaxResponseContentBufferSize = MaxResponseBytes,
+        DefaultRequestHeaders = { Authorization = session.Authorization },
+    };
+
+    public void Dispose() => _http.Dispose();
+
+    /// <summary>Gets the raw response body.</summary>
+    public async Task<NodeHttpResponse<byte[]>> GetAsync(Uri node, string target, CancellationToken cancellationToken)
+    {
+        try
+        {
+            using HttpResponseMessage response = await _http.GetAsync(new Uri(node, target), cancellationToken);
+            return new(response.IsSuccessStatusCode ? await response.Content.ReadAsByteArrayAsync(cancellationToken) : null, (int)response.StatusCode);
+        }
+        catch (Exception e) when (e is HttpRequestException || (e is OperationCanceledException && !cancellationToken.IsCancellationRequested))
+        {
+            return default;
+        }
+    }
+
+    /// <summary>Gets a JSON body. Unknown fields are dropped.</summary>
+    public async Task<NodeHttpResponse<T>> GetAsync<T>(Uri node, string target, JsonTypeInfo<T> type, CancellationToken cancellationToken)
+        where T : class
+    {
+        NodeHttpResponse<byte[]> reply = await GetAsync(node, target, cancellationToken);
+        try
+        {
+            return new(reply.Body is null ? null : JsonSerializer.Deserialize(reply.Body, type), reply.Status);
+        }
+        catch (JsonException)
+        {
+            return default;
+        }
+    }
+}

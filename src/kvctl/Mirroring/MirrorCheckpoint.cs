@@ -1,0 +1,103 @@
+using System.Text.Json.Serialization;
+
+namespace RaftStore.Kvctl.Mirroring;
+
+/// <summary>The state of a prefix in the destination.</summary>
+internal enum MirrorState
+{
+    /// <summary>The next mirror may use any source, and may overwrite all keys under the prefix.</summary>
+    Reset,
+
+    /// <summary>Only the keys before <see cref="MirrorCheckpoint.Cursor"/> equal the source.</summary>
+    Copying,
+
+    /// <summary>All keys equal the source at <see cref="MirrorCheckpoint.Revision"/>.</summary>
+    Following,
+
+    /// <summary>A promotion has fenced all mirrors, but has not finished yet.</summary>
+    Promoting,
+
+    /// <summary>Mirroring has ended, and clients may write to the prefix.</summary>
+    Promoted,
+}
+
+/// <summary>A mirror's progress. It is stored as JSON in the destination, and updated in each of the mirror's transactions.</summary>
+/// <remarks>Times are Unix milliseconds on the mirror's machine. They are used only to measure the lag.</remarks>
+internal sealed record MirrorCheckpoint
+{
+    private const int CurrentFormat = 1;
+
+    /// <summary>The checkpoint of a prefix that was never mirrored.</summary>
+    public static MirrorCheckpoint None { get; } = new() { Format = CurrentFormat, Ttls = [] };
+
+    public required int Format { get; init; }
+
+    public MirrorState State { get; init; }
+
+    /// <summary>The random id of the one mirror process that may write; null for none.</summary>
+    public string? Owner { get; init; }
+
+    /// <summary>The source's cluster id, in hexadecimal.</summary>
+    public string? Source { get; init; }
+
+    /// <summary>The source revision up to which changes have been mirrored.</summary>
+    public long Revision { get; init; }
+
+    /// <summary>While copying: the first key that is not copied yet.</summary>
+    public byte[]? Cursor { get; init; }
+
+    /// <summary>While copying: the number of source keys that remain to be copied.</summary>
+    public long? KeysLeft { get; init; }
+
+    /// <summary>The destination revision up to which the prefix has been checked for foreign writes.</summary>
+    public long AuditedRevision { get; init; }
+
+    /// <summary>Describes a foreign write, meaning a write to the destination's prefix that no mirror made; null if none was found.</summary>
+    public string? ForeignWrite { get; init; }
+
+    /// <summary>The destination has every write that the source acknowledged before this time. During the initial copy: the copy's start time.</summary>
+    public long SyncedAtMs { get; init; }
+
+    /// <summary>The source's revision at <see cref="ProbedAtMs"/>.</summary>
+    public long SourceRevision { get; init; }
+
+    public long ProbedAtMs { get; init; }
+
+    /// <summary>The TTLs that the placeholder leases represent, in seconds; see <see cref="LeasePlaceholders"/>.</summary>
+    public required long[] Ttls { get; init; }
+
+    /// <summary>The destination's revision at which this checkpoint was written; 0 for <see cref="None"/>.</summary>
+    [JsonIgnore]
+    public long ModRevision { get; set; }
+
+    [JsonIgnore]
+    public bool IsPromoted => State is MirrorState.Promoting or MirrorState.Promoted;
+
+    /// <summary>Decodes a checkpoint; null if it is malformed, or has another format.</summary>
+    public static MirrorCheckpoint? Parse(ReadOnlySpan<byte> json)
+    {
+        try
+        {
+            return JsonSerializer.Deserialize(json, MirrorCheckpointJson.Default.MirrorCheckpoint) is { Format: CurrentFormat, Ttls: not null } read
+                ? read : null;
+        }
+        catch (JsonException)
+        {
+            return null;
+        }
+    }
+
+    public byte[] Encode() => JsonSerializer.SerializeToUtf8Bytes(this, MirrorCheckpointJson.Default.MirrorCheckpoint);
+}
+
+[JsonSourceGenerationOptions(
+    PropertyNamingPolicy = JsonKnownNamingPolicy.CamelCase, DefaultIgnoreCondition = JsonIgnoreCondition.WhenWritingNull, UseStringEnumConverter = true)]
+[JsonSerializable(typeof(MirrorCheckpoint))]
+internal sealed partial class MirrorCheckpointJson : JsonSerializerContext;
+
+/// <summary>An error that ends a mirror command and is not retried.</summary>
+/// <param name="message">Says what is wrong, and what to do.</param>
+internal sealed class MirrorException(string message, int exitCode = Terminal.ExitCode.ConditionFailed) : Exception(message)
+{
+    public int ExitCode { get; } = exitCode;
+}

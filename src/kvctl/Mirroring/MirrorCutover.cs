@@ -1,0 +1,137 @@
+using Grpc.Core;
+using RaftStore.Etcd;
+using RaftStore.Kvctl.Migration;
+using RaftStore.Kvctl.Terminal;
+
+namespace RaftStore.Kvctl.Mirroring;
+
+/// <summary>The result of comparing a mirror with its source.</summary>
+/// <param name="Revision">The source's revision that was compared.</param>
+/// <param name="Examples">Describes the first differences.</param>
+internal sealed record MirrorComparison(long Revision, long Keys, long Different, List<string> Examples);
+
+/// <summary>The steps that end a mirror: waiting, comparing and fencing.</summary>
+internal static class MirrorCutover
+{
+    private const int MaxExamples = 10;
+
+    private static readonly TimeSpan PollPeriod = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>The source counts as idle after this long without a change.</summary>
+    private static readonly TimeSpan QuietTime = TimeSpan.FromSeconds(2);
+
+    /// <summary>Reads the destination's checkpoint.</summary>
+    /// <exception cref="MirrorException">The prefix has no checkpoint.</exception>
+    public static async Task<(MirrorCheckpoint Checkpoint, ResponseHeader Header)> RequireAsync(
+        MirrorDestination destination, CancellationToken cancellationToken) =>
+        await destination.ReadAsync(revision: 0, cancellationToken) is { Checkpoint.ModRevision: not 0 } found ? found : throw new MirrorException(
+            $"{destination.Store.Name} has no mirror of this prefix. Name the destination with --endpoints or --context, and give the mirror's --prefix",
+            ExitCode.NotFound);
+
+    /// <summary>Waits until the destination has every write that the source has acknowledged so far.</summary>
+    /// <exception cref="MirrorException">The mirror has not caught up in time.</exception>
+    public static async Task CatchUpAsync(MirroredPrefix source, MirrorDestination destination, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        ResponseHeader target = await source.ProbeAsync(cancellationToken);
+        for (long endMs = Environment.TickCount64 + (long)timeout.TotalMilliseconds; ; await Task.Delay(PollPeriod, cancellationToken))
+        {
+            MirrorCheckpoint checkpoint = (await destination.ReadAsync(revision: 0, cancellationToken)).Checkpoint;
+            MirrorStatus.CheckSource(checkpoint, target with { Revision = long.MaxValue });
+            MirrorStatus status = new(destination.Prefix, checkpoint, TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds());
+            if (status.IsConsistent && checkpoint.Revision >= target.Revision)
+            {
+                return;
+            }
+
+            if (status.State == "diverged")
+            {
+                throw new MirrorException($"{checkpoint.ForeignWrite}. {PrefixMirror.ChooseASide}", ExitCode.CheckFailed);
+            }
+
+            if (Environment.TickCount64 >= endMs || checkpoint.IsPromoted)
+            {
+                throw new MirrorException($"the mirror has not reached the source's revision {target.Revision}. It is {status.ToText()}", ExitCode.CheckFailed);
+            }
+        }
+    }
+
+    /// <summary>Compares the destination with the source at the checkpoint's revision. Both are read at fixed revisions, so clients and the mirror may keep
+    /// writing. After a promotion, the source's current revision is used, to reveal writes that were never mirrored.</summary>
+    /// <param name="isIdle">True if no client writes to the source's prefix. The source's current keys are read, so its history is not needed.</param>
+    /// <exception cref="MirrorException">The copy is incomplete, or the checkpoint belongs to a different source cluster.</exception>
+    /// <exception cref="EtcdException">With <see cref="StatusCode.OutOfRange"/> if a revision being read was compacted.</exception>
+    public static async Task<MirrorComparison> CompareAsync(
+        MirroredPrefix source, MirrorDestination destination, bool isIdle, CancellationToken cancellationToken)
+    {
+        (MirrorCheckpoint checkpoint, ResponseHeader here) = await RequireAsync(destination, cancellationToken);
+        ResponseHeader there = await source.ProbeAsync(cancellationToken);
+        MirrorStatus.CheckSource(checkpoint, there);
+        if (checkpoint.State is MirrorState.Reset or MirrorState.Copying)
+        {
+            throw new MirrorException("the copy is not complete yet; kvctl mirror status shows its progress", ExitCode.CheckFailed);
+        }
+
+        long revision = isIdle || checkpoint.IsPromoted ? there.Revision : checkpoint.Revision;
+        (long keys, long different, List<string> examples) = (0, 0, []);
+        await foreach (ComparedKey pair in StoreKeyComparison.PairAsync(
+            source.ListAsync(source.Range.ToRequest() with { Revision = isIdle ? 0 : revision }, cancellationToken),
+            destination.ListAsync(destination.Range.ToRequest() with { Revision = here.Revision }, cancellationToken), cancellationToken))
+        {
+            keys++;
+            string? how = pair.Left is null ? "only the destination has it" : pair.Right is null ? "only the source has it"
+                : !pair.HaveSameValue ? "its value differs" : (pair.Left.Lease == 0) != (pair.Right.Lease == 0) ? "it has a lease in only one cluster" : null;
+            if (how is not null && ++different <= MaxExamples)
+            {
+                examples.Add($"'{TerminalEscaper.Line(pair.Key.Span)}': {how}");
+            }
+        }
+
+        return new MirrorComparison(revision, keys, different, examples);
+    }
+
+    /// <summary>Waits for the mirror to catch up, and compares all keys. A watch verifies that the source's prefix does not change during this time or in the
+    /// next two seconds.</summary>
+    /// <remarks>This method reads only the source's current keys, because a cluster that has reached its quota keeps no history.</remarks>
+    /// <exception cref="MirrorException">The prefix has changed, or the source or the mirror is too slow.</exception>
+    public static async Task<MirrorComparison> CompareIdleAsync(
+        MirroredPrefix source, MirrorDestination destination, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        long after = (await source.ProbeAsync(cancellationToken)).Revision;
+        await using IRevisionFeed changes = source.Watch(after, maxBytes: 0);
+        await CatchUpAsync(source, destination, timeout, cancellationToken);
+        MirrorComparison result = await CompareAsync(source, destination, isIdle: true, cancellationToken);
+        await Task.Delay(QuietTime, cancellationToken);
+        long current = (await source.ProbeAsync(cancellationToken)).Revision;
+        changes.Expect(current);
+        using var deadline = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        deadline.CancelAfter(timeout);
+        for (long seen = after; seen < current; changes.Pop())
+        {
+            await changes.WaitAsync(deadline.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            cancellationToken.ThrowIfCancellationRequested();
+            seen = changes.Peek() switch
+            {
+                { Events: [var change, ..] } => throw new MirrorException(
+                    $"something still writes to the source, such as '{TerminalEscaper.Line(change.Kv!.Key.Span)}'; an expiring lease counts too. "
+                    + "Nothing was promoted. Stop the writers, and run the same command again", ExitCode.CheckFailed),
+                { IsIncomplete: false } progress => progress.Number,
+                _ => throw new MirrorException("the source cannot tell whether its writers have stopped. Run the same command again", ExitCode.Unavailable),
+            };
+        }
+
+        return result;
+    }
+
+    /// <summary>Stops every mirror from writing, including one that is paused or cut off. This write shrinks the checkpoint, so it succeeds even if the
+    /// destination has reached its quota.</summary>
+    /// <param name="acceptsIncomplete">True to fence the mirrors even if the copy is incomplete.</param>
+    /// <exception cref="MirrorException">The copy is incomplete.</exception>
+    public static Task<MirrorCheckpoint> FenceAsync(MirrorDestination destination, bool acceptsIncomplete, CancellationToken cancellationToken) =>
+        destination.UpdateAsync((current, _) => current.State switch
+        {
+            MirrorState.Promoted => current,
+            MirrorState.Reset or MirrorState.Copying when !acceptsIncomplete => throw new MirrorException(
+                "the copy is incomplete: keys are missing or outdated. Let the mirror finish, restore a backup, or add --force to use the keys as they are"),
+            _ => current with { State = MirrorState.Promoting, Owner = null, Cursor = null, KeysLeft = null },
+        }, cancellationToken);
+}

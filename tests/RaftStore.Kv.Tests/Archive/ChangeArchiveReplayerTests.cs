@@ -1,0 +1,276 @@
+using System.Buffers;
+using CsCheck;
+using RaftStore.Kv.Archive;
+using RaftStore.Kv.Commands;
+using RaftStore.Kv.Reads;
+using RaftStore.Kv.Store;
+using RaftStore.Kv.Tables;
+using RaftStore.Kv.Tests.Properties;
+using RaftStore.Kv.Tests.Support;
+using RaftStore.Kv.Tests.Tables;
+
+namespace RaftStore.Kv.Tests.Archive;
+
+/// <summary>Archived changes: written from one store, and replayed on a snapshot of that store.</summary>
+public sealed class ChangeArchiveReplayerTests
+{
+    private readonly KvStore _store = new();
+
+    [Fact]
+    public void Replay_AnyLogToAnyRevision_GivesTheKeysOfThatRevision()
+        => Step.Logs(CommandGenerators.Small.Any, Gen.Enum<RulesVersion>(), Gen.Bool).Sample(AssertEveryRevision, iter: 150, threads: 1, print: Step.Print);
+
+    [Fact]
+    public void Replay_ToATime_StopsBeforeTheFirstLaterRevision()
+    {
+        byte[] backup = SnapshotBytes.Write(_store.Current);
+        Array.ForEach(["a", "b", "c"], key => Apply(Put(key), elapsedMs: 10));
+
+        Assert.Equal([1, 2, 2, 3, 4], new[] { 9, 10, 19, 20, 30 }.Select(timeMs => Restore(backup, [Archive(1)], lastTimeMs: timeMs).Revision));
+    }
+
+    // Defect: the replay stopped at the first list that was written after the time.
+    [Fact]
+    public void Replay_ToATimeBeforeAListWasWritten_ContinuesWithTheNextList()
+    {
+        byte[] backup = SnapshotBytes.Write(_store.Current);
+        Apply(Put("a"), elapsedMs: 10);
+        Apply(new AcquireLockCommand("lock", "owner", TtlMs: 9000, Ticket: 0, Waits: false).Encode().ToArray());
+        (byte[] late, long revision) = (Archive(1, nowMs: 100), _store.Current.Revision);
+        Array.ForEach(["b", "c"], key => Apply(Put(key), elapsedMs: 10));
+
+        KvView restored = Restore(backup, [late, Archive(revision, nowMs: 101)], lastTimeMs: 25);
+
+        Assert.Equal((4, 2), (restored.Revision, restored.KeyCount));
+    }
+
+    // Defect: the store got the list's last revision without that revision's change.
+    [Fact]
+    public void Replay_ClockSetBackBeforeTheListWasWritten_StopsAtTheRevisionThatItHas()
+    {
+        byte[] backup = SnapshotBytes.Write(_store.Current);
+        Array.ForEach(["a", "a"], key => Apply(Put(key), elapsedMs: 10));
+
+        Assert.Equal(2, Restore(backup, [Archive(1, nowMs: 5)], lastTimeMs: 15).Revision);
+    }
+
+    // Defect: an earlier change of a key in the same list brought the later users along.
+    [Fact]
+    public void Replay_ToATimeBetweenAKeyAndAUser_LeavesOutTheUser()
+    {
+        byte[] backup = SnapshotBytes.Write(_store.Current);
+        Apply(Put("a"), elapsedMs: 10);
+        Apply(CommandGenerators.EnableAuth, elapsedMs: 4000);
+
+        KvView restored = Restore(backup, [Archive(1)], lastTimeMs: 20);
+
+        Assert.Equal((1, false), (restored.KeyCount, restored.Table<AuthView>().IsEnabled));
+    }
+
+    [Fact]
+    public void Replay_LeasesAndLocks_KeepsOnlyLeasesWithKeysAndRestartsThem()
+    {
+        Array.ForEach([Grant(1, 5000), Grant(2, 5000), Put("old", LeaseBinding.Of(1))], command => Apply(command));
+        Apply(new AcquireLockCommand("lock", "owner", TtlMs: 9000, Ticket: 0, Waits: false).Encode().ToArray(), elapsedMs: 4000);
+        (byte[] backup, long revision) = (SnapshotBytes.Write(_store.Current), _store.Current.Revision);
+        Assert.NotNull(_store.Current.Table<LocksView>().Holder("lock"));
+        Array.ForEach([Grant(3, 7000), Put("new", LeaseBinding.Of(3)), Grant(4, 8000), Put("revoked", LeaseBinding.Of(4))], command => Apply(command));
+        Apply(new RevokeLeaseCommand(4).Encode().ToArray());
+
+        KvView restored = Restore(backup, [Archive(revision)], _store.Current.Revision - 1);
+
+        LeasesView leases = restored.Table<LeasesView>();
+        Assert.Equal(
+            [(1, 5000), (3, 7000), (4, ChangeArchiveReplayer.UnknownTtlMs)], leases.All.Select(one => (one.Id, leases.EndOf(one) - restored.ClusterTimeMs)));
+        Assert.Null(restored.Table<LocksView>().Holder("lock"));
+    }
+
+    [Fact]
+    public void Replay_UsersChangedWithoutARevision_AreRestoredUnlessTheyAreLaterThanTheTime()
+    {
+        byte[] backup = SnapshotBytes.Write(_store.Current);
+        Apply(CommandGenerators.EnableAuth, elapsedMs: 10);
+
+        Assert.NotNull(Restore(backup, [Archive(1)], lastRevision: 1).Table<AuthView>().FindUser("root"));
+        Assert.False(Restore(backup, [Archive(1)], lastTimeMs: 9).Table<AuthView>().IsEnabled);
+    }
+
+    [Fact]
+    public void Replay_QuotasChanged_HasTheirLimitsAndTheUsageOfTheRestoredKeys()
+    {
+        Step.UpgradeTo(RulesVersion.V5).ApplyTo(_store);
+        Array.ForEach([QuotaTests.Set("gone", 9), QuotaTests.Set("kept", 9), Put("kept1"), Put("new1")], command => Apply(command));
+        (byte[] backup, long revision) = (SnapshotBytes.Write(_store.Current), _store.Current.Revision);
+        Array.ForEach([QuotaTests.Set("gone"), QuotaTests.Set("kept", 99), Put("kept2"), Put("new2"), QuotaTests.Set("new", 1)], command => Apply(command));
+
+        IReadOnlyList<PrefixQuota> quotas = Restore(backup, [Archive(revision)]).Table<QuotasView>().All;
+
+        Assert.Equal([("kept", 99, 12), ("new", 1, 10)], quotas.Select(quota => (quota.Name, quota.MaxBytes, quota.UsedBytes)));
+    }
+
+    // A changed hash makes the leader archive at once.
+    [Fact]
+    public void HashOfTables_OnlyTheUsageOfAQuotaChanged_IsTheSame()
+    {
+        Step.UpgradeTo(RulesVersion.V5).ApplyTo(_store);
+        Apply(QuotaTests.Set("a", 9));
+        UInt128 before = ChangeArchiveWriter.HashOfTables(_store.Current);
+
+        Apply(Put("a"));
+        Assert.Equal(before, ChangeArchiveWriter.HashOfTables(_store.Current));
+        Apply(QuotaTests.Set("a", 10));
+        Assert.NotEqual(before, ChangeArchiveWriter.HashOfTables(_store.Current));
+    }
+
+    [Fact]
+    public void Replay_MissingChanges_AreRefused()
+    {
+        byte[] backup = SnapshotBytes.Write(_store.Current);
+        Array.ForEach(["a", "b"], key => Apply(Put(key)));
+
+        Assert.Equal("The changes of revisions 2 to 2 are missing.", Assert.Throws<FormatException>(() => Restore(backup, [Archive(2)])).Message);
+    }
+
+    [Theory]
+    [InlineData("a", "changes a key from version 0 to version 2")]
+    [InlineData("other", "has 1 keys instead of 2")]
+    public void Replay_ChangesOfAnotherHistory_AreRefused(string laterKey, string finding)
+    {
+        KvStore other = new();
+        new Step(new BumpRevisionCommand(2).Encode().ToArray()).ApplyTo(other);
+        Array.ForEach(["a", laterKey], key => Apply(Put(key)));
+
+        FormatException refusal = Assert.Throws<FormatException>(() => Restore(SnapshotBytes.Write(other.Current), [Archive(2)]));
+
+        Assert.Contains(finding, refusal.Message, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Write_OneChange_GivesTheGoldenBytes()
+    {
+        Apply(Grant(7, 5000));
+        Apply(Put("k", LeaseBinding.Of(7)), elapsedMs: 3);
+
+        string hex = Convert.ToHexString(Archive(1));
+
+        Assert.StartsWith("52534B5643484753" + "0100000008000000" + "0100000000000000" + "0200000000000000" + "0200000000000000" + "0300000000000000"
+            + "0100000000000000" + "0100000000000000" + "010000000C000000" + "01000000", hex, StringComparison.Ordinal);
+        Assert.EndsWith("0200000000000000" + "0300000000000000" + "0100000000000000" + "0700000000000000" + "0100000001000000"
+            + "8813000000000000" + "0000000000000000" + "0000000000000000" + "6B76", hex, StringComparison.Ordinal);
+    }
+
+    [Fact]
+    public void Read_TruncatedAnywhereOrExtended_IsRefused()
+    {
+        byte[] whole = Sample();
+
+        Assert.All(Enumerable.Range(0, whole.Length).Select(length => whole[..length]).Append([.. whole, 0]),
+            bytes => Assert.Throws<FormatException>(() => Reader(bytes).ReadToEnd()));
+    }
+
+    [Fact]
+    [Trait("Category", "Fuzz")]
+    public void Changes_AnyBytes_AreReplayedOrRefused()
+    {
+        IReadOnlyDictionary<string, int> places = Fuzzer.Of(
+            34,
+            [Sample()],
+            bytes =>
+            {
+                using KvStore store = new();
+                try
+                {
+                    return $"whole: {new ChangeArchiveReplayer(store).Apply(Reader(bytes))}";
+                }
+                catch (FormatException refusal)
+                {
+                    return refusal.Message;
+                }
+            },
+            inputs: 3_000,
+
+            // Memory for a value or a record is allocated before it is read.
+            maxAllocatedBytes: 19 << 20).Run();
+
+        Assert.True(places.Count >= 6, string.Join('\n', places));
+    }
+
+    /// <summary>Archives the log in overlapping lists, although the log compacts, and takes the backup at the first restart.</summary>
+    private static void AssertEveryRevision(Step[] log)
+    {
+        using KvStore store = new();
+        (byte[] backup, long first, long archived) = (SnapshotBytes.Write(store.Current), 1, 1);
+        SortedDictionary<long, string[]> expected = new() { [1] = [] };
+        List<byte[]> lists = [];
+        using KvReader unarchived = store.OpenReader(ReaderKind.Backup)!;
+        foreach (Step step in log.Append(new Step([], After: NodeEvent.Snapshot)))
+        {
+            step.ApplyTo(store);
+            expected[store.Current.Revision] = Items(store.Current);
+            if (step.After == NodeEvent.Snapshot)
+            {
+                using KvReader reader = store.OpenReader(ReaderKind.Backup, unarchived)!;
+                lists.Add(Write(reader, Math.Max(1, archived - 1)));
+                archived = store.Current.Revision;
+            }
+            else if (step.After == NodeEvent.Restart && first == 1)
+            {
+                (backup, first) = (SnapshotBytes.Write(store.Current), store.Current.Revision);
+            }
+        }
+
+        foreach ((long revision, string[] items) in expected.Where(pair => pair.Key >= first))
+        {
+            KvView restored = Restore(backup, lists, revision);
+            Assert.Equal(revision, restored.Revision);
+            Assert.Equal(items, Items(restored));
+            QuotaTests.AssertExactUsage(restored);
+            Assert.Equal(restored.Hash, SnapshotBytes.Load(SnapshotBytes.Write(restored)).Current.Hash);
+        }
+
+        Assert.Equal(ChangeArchiveWriter.HashOfTables(store.Current), ChangeArchiveWriter.HashOfTables(Restore(backup, lists)));
+
+        static string[] Items(KvView view) => [.. view.ItemsAt(view.Revision).Select(Bytes.Describe)];
+    }
+
+    private static KvView Restore(byte[] backup, IEnumerable<byte[]> lists, long lastRevision = long.MaxValue, long lastTimeMs = long.MaxValue)
+    {
+        KvStore store = SnapshotBytes.Load(backup);
+        ChangeArchiveReplayer replay = new(store, lastRevision, lastTimeMs);
+        _ = lists.All(list => replay.Apply(Reader(list)));
+        return store.Current;
+    }
+
+    /// <summary>Uses cluster time as the wall clock.</summary>
+    private static byte[] Write(KvReader reader, long after, long? nowMs = null)
+    {
+        ArrayBufferWriter<byte> target = new();
+        int bytes = ChangeArchiveWriter.Write(reader, after, nowMs ?? reader.View.ClusterTimeMs, (_, clusterTimeMs) => clusterTimeMs, target).Sum();
+        Assert.Equal(target.WrittenCount, bytes);
+        return target.WrittenSpan.ToArray();
+    }
+
+    private static ChangeArchiveReader Reader(byte[] bytes)
+    {
+        Queue<byte[]> blocks = new(bytes.Chunk(101));
+        return new ChangeArchiveReader(() => blocks.TryDequeue(out byte[]? block) ? block : default);
+    }
+
+    private static byte[] Put(string key, LeaseBinding lease = default) => new PutCommand(Bytes.Of(key), "v"u8, lease: lease).Encode().ToArray();
+
+    private static byte[] Grant(long id, long ttlMs) => new GrantLeaseCommand(id, ttlMs).Encode().ToArray();
+
+    private void Apply(byte[] command, long elapsedMs = 0) => Assert.Equal(KvStatus.Done, new Step(command, elapsedMs).ApplyTo(_store).Status);
+
+    private byte[] Archive(long after, long? nowMs = null)
+    {
+        using KvReader reader = _store.OpenReader()!;
+        return Write(reader, after, nowMs);
+    }
+
+    private byte[] Sample()
+    {
+        Array.ForEach([Grant(7, 5000), Put("a", LeaseBinding.Of(7)), Put("b"), Put("b"), DeleteRangeCommand.Encode(Bytes.Range("a", "z"))], one => Apply(one));
+        return Archive(1);
+    }
+}

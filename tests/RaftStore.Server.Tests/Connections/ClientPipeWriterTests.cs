@@ -1,0 +1,122 @@
+using System.IO.Pipelines;
+using System.Net;
+using Microsoft.AspNetCore.Connections;
+using Microsoft.AspNetCore.Http;
+using RaftStore.Cluster.Settings;
+using RaftStore.Node.Threads;
+using RaftStore.Server.Connections;
+using RaftStore.Services.Errors;
+using RaftStore.Services.Limits;
+
+namespace RaftStore.Server.Tests.Connections;
+
+public sealed class ClientPipeWriterTests
+{
+    private static readonly TimeSpan Deadline = TimeSpan.FromSeconds(30);
+
+    private readonly SlowClientLimiter _unread = new(maxPermits: 8);
+
+    [Fact]
+    public async Task Answer_Unread_HoldsAPlaceUntilRead()
+    {
+        Client client = new(_unread, address: 1);
+        for (int rounds = 0; rounds < 100; rounds++)
+        {
+            Assert.True(client.Write(Client.BufferBytes - 1).IsCompletedSuccessfully);
+            Task<FlushResult> waiting = client.Write(1);
+            Assert.False(waiting.IsCompleted);
+
+            await client.ReadAllAsync();
+            Assert.False((await waiting).IsCompleted);
+        }
+
+        Assert.False(client.IsClosed.IsCancellationRequested);
+    }
+
+    [Fact]
+    public async Task SlowClientLimiter_OfOneClient_LeaveHalfThePlacesToOthers()
+    {
+        Client[] greedy = [.. Enumerable.Range(0, 5).Select(_ => new Client(_unread, address: 1))];
+        Task<FlushResult>[] waiting = [.. greedy.Take(4).Select(client => client.Write(Client.BufferBytes))];
+        Assert.All(waiting, flush => Assert.False(flush.IsCompleted));
+
+        Assert.Equal(ProblemType.Overloaded, greedy[4].CheckLongAnswer()?.Type);
+        Task<FlushResult> refused = greedy[4].Write(Client.BufferBytes);
+        TaskCompletionSource closed = new();
+        using (greedy[4].IsClosed.Register(closed.SetResult))
+        {
+            await closed.Task.WaitAsync(Deadline);
+        }
+
+        Assert.False(refused.IsCompleted);
+
+        Client modest = new(_unread, address: 2);
+        Assert.Null(modest.CheckLongAnswer());
+        Assert.False(modest.Write(Client.BufferBytes).IsCompleted);
+        Assert.False(modest.IsClosed.IsCancellationRequested);
+
+        // A returned place is free for the next connection.
+        await greedy[0].ReadAllAsync();
+        await waiting[0];
+        Assert.Null(greedy[0].CheckLongAnswer());
+    }
+
+    [Theory]
+    [InlineData(256L << 20, 204)]
+    [InlineData(64L << 30, 819)]
+    public void MaxPlaces_AnyMemory_IsAtMostAnEighth(long memoryBytes, int places) => Assert.Equal(places, SlowClientLimiter.MaxPermitsFor(memoryBytes));
+
+    /// <summary>A connection whose other end reads only when told to.</summary>
+    private sealed class Client
+    {
+        public const int BufferBytes = 1000;
+
+        private readonly Pipe _answers = new(new PipeOptions(pauseWriterThreshold: BufferBytes, resumeWriterThreshold: 1));
+        private readonly PipeWriter _output;
+        private readonly ClientPipeWriter? _feature;
+
+        private static readonly ClientLimits NoLimits = new(new ServerSettings
+        {
+            Name = "",
+            DataPath = "",
+            Listen = [],
+            PeerListen = "",
+            InitialMembers = [],
+            Advertise = "",
+            PeerAdvertise = "",
+        });
+
+        public Client(SlowClientLimiter unread, byte address)
+        {
+            DefaultConnectionContext connection = new()
+            {
+                RemoteEndPoint = new IPEndPoint(new IPAddress([10, 0, 0, address]), 1),
+                Transport = new Transport(new Pipe().Reader, _answers.Writer),
+            };
+            ClientPipeWriter.Attach(connection, unread, NoLimits, new ActiveClientCounter());
+            _output = connection.Transport.Output;
+            _feature = connection.Features.Get<ClientPipeWriter>();
+            IsClosed = connection.ConnectionClosed;
+        }
+
+        public CancellationToken IsClosed { get; }
+
+        public Task<FlushResult> Write(int bytes)
+        {
+            _output.GetSpan(bytes)[..bytes].Clear();
+            _output.Advance(bytes);
+            return _output.FlushAsync().AsTask();
+        }
+
+        public async Task ReadAllAsync() => _answers.Reader.AdvanceTo((await _answers.Reader.ReadAsync()).Buffer.End);
+
+        public Problem? CheckLongAnswer()
+        {
+            DefaultHttpContext context = new();
+            context.Features.Set(_feature);
+            return SlowClientLimiter.Check(context);
+        }
+    }
+
+    private sealed record Transport(PipeReader Input, PipeWriter Output) : IDuplexPipe;
+}

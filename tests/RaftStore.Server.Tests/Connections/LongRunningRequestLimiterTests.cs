@@ -1,0 +1,19 @@
+using RaftStore.Server.Connections;
+
+namespace RaftStore.Server.Tests.Connections;
+
+public sealed class LongRunningRequestLimiterTests
+{
+    [Fact]
+    public void Enter_SevenEighthsOfTheStreamsWait_IsRefusedUntilOneEnds()
+    {
+        LongRunningRequestLimiter requests = new(maxStreams: 512);
+        Assert.All(Enumerable.Range(0, 448), _ => Assert.Null(requests.Enter()));
+
+        Assert.Contains("another connection", requests.Enter()?.Detail, StringComparison.Ordinal);
+        requests.Leave();
+        requests.Leave();
+
+        Assert.Null(requests.Enter());
+    }
+}
