@@ -90,7 +90,7 @@ internal static class ServerApp
         services.AddSingleton<WatchService>();
         services.AddSingleton<LeaseService>();
         services.AddSingleton<LockService>();
-        services.AddSingleton<MemoryService>();
+        services.AddSingleton<MemoryUsageService>();
         services.AddSingleton<MemberService>();
         services.AddSingleton<UpgradeService>();
         services.AddSingleton<AuthService>();

@@ -17,7 +17,7 @@ namespace RaftStore.Server.Telemetry;
 /// <param name="audit">Null without <c>--audit-log</c>.</param>
 /// <param name="backups">Null without <c>--backup-to</c>.</param>
 internal sealed class ServerMetrics(
-    Meter meter, NodeService node, MemoryService memory, BodyReader bodies, ClientConnections connections, ServerSettings settings, FairQueuing fairness,
+    Meter meter, NodeService node, MemoryUsageService memory, BodyReader bodies, ClientConnections connections, ServerSettings settings, FairQueuing fairness,
     AuditLog? audit = null, BackupScheduler? backups = null)
 {
     public void Declare()

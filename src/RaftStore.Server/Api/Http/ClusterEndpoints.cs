@@ -16,7 +16,7 @@ namespace RaftStore.Server.Api.Http;
 /// <summary><c>/v1/cluster</c> and <c>/v1/status</c>.</summary>
 /// <param name="backups">Null without <c>--backup-to</c>.</param>
 internal sealed class ClusterEndpoints(
-    NodeService host, ServerSettings settings, CommonHeaders common, MemoryService memoryUse, BodyReader bodies, ClientConnections connections,
+    NodeService host, ServerSettings settings, CommonHeaders common, MemoryUsageService memoryUse, BodyReader bodies, ClientConnections connections,
     FairQueuing fairness, BackupScheduler? backups = null)
 {
     /// <summary>The number of clients in the status's <c>queued</c>.</summary>

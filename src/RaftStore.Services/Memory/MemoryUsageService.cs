@@ -12,7 +12,7 @@ namespace RaftStore.Services.Memory;
 internal sealed record MemoryUsage(long ResidentBytes, long LimitBytes, (string Name, long Bytes)[] Parts);
 
 /// <summary>Measures the node's memory for the status and the metrics.</summary>
-internal sealed class MemoryService(NodeHost host, WatchService watches)
+internal sealed class MemoryUsageService(NodeHost host, WatchService watches)
 {
     /// <summary>Measures the node's memory by part.</summary>
     /// <param name="bodyBytes">The total size of the request bodies that are still arriving.</param>
