@@ -11,9 +11,10 @@ public static class RaftStoreBuilderExtensions
 
     /// <summary>Runs a cluster as processes on this machine. Give it to a project with <c>WithReference</c>, and connect there with
     /// <c>AddRaftStoreClient</c> and the same name. The data is kept between runs.</summary>
-    /// <remarks>Publishing deploys no nodes. It asks for the secret parameter <c>NAME-connection-string</c>, which names a cluster that you run.</remarks>
+    /// <remarks>Publishing deploys no nodes. Instead, set the secret parameter <c>NAME-connection-string</c> to the connection string of your own
+    /// cluster.</remarks>
     /// <param name="name">The name of the resource and of its connection string.</param>
-    /// <param name="nodeCount">1, 3 or 5. Each count has its own data.</param>
+    /// <param name="nodeCount">The number of nodes: 1, 3 or 5. Each cluster size keeps separate data.</param>
     /// <param name="port">The first node's port for clients; the other nodes use the next ports. Null picks free ports.</param>
     /// <exception cref="ArgumentOutOfRangeException">The node count or the port is invalid.</exception>
     public static IResourceBuilder<RaftStoreResource> AddRaftStore(
@@ -56,7 +57,7 @@ public static class RaftStoreBuilderExtensions
     }
 
     /// <summary>Keeps the data in this directory, instead of in the AppHost's <c>obj</c> folder. Only one running AppHost can use a directory.</summary>
-    /// <param name="path">Absolute, or relative to the AppHost's project.</param>
+    /// <param name="path">The directory's path, either absolute or relative to the AppHost's project.</param>
     public static IResourceBuilder<RaftStoreResource> WithDataDirectory(this IResourceBuilder<RaftStoreResource> builder, string path)
     {
         ArgumentNullException.ThrowIfNull(builder);
@@ -66,8 +67,8 @@ public static class RaftStoreBuilderExtensions
     }
 
     /// <summary>Runs another <c>raftstore</c> program, such as a native build, instead of the one in this package.</summary>
-    /// <param name="path">Absolute, or relative to the AppHost's project.</param>
-    /// <exception cref="FileNotFoundException">The program does not exist. Publishing does not check this.</exception>
+    /// <param name="path">The program's path, either absolute or relative to the AppHost's project.</param>
+    /// <exception cref="FileNotFoundException">The program does not exist. The path is not checked when the application is published.</exception>
     public static IResourceBuilder<RaftStoreResource> WithServer(this IResourceBuilder<RaftStoreResource> builder, string path)
     {
         ArgumentNullException.ThrowIfNull(builder);
@@ -84,8 +85,8 @@ public static class RaftStoreBuilderExtensions
 
     /// <summary>Gives every node a flag of <c>raftstore</c>. A node with an invalid flag exits, and its log names the flag.</summary>
     /// <param name="name">The flag without the dashes, such as <c>request-timeout</c>.</param>
-    /// <param name="value">Its value; <c>true</c> for a switch.</param>
-    /// <exception cref="ArgumentException">The flag sets a name, a directory or an address.</exception>
+    /// <param name="value">The flag's value; <c>true</c> for a switch.</param>
+    /// <exception cref="ArgumentException">The flag would override a node's name, directory or address.</exception>
     public static IResourceBuilder<RaftStoreResource> WithFlag(this IResourceBuilder<RaftStoreResource> builder, string name, string value)
     {
         ArgumentNullException.ThrowIfNull(builder);
@@ -100,7 +101,7 @@ public static class RaftStoreBuilderExtensions
     {
         IDistributedApplicationBuilder builder = cluster.ApplicationBuilder;
 
-        // Bypass Aspire's proxy. It accepts connections even for a stopped node, so clients would wait for a timeout.
+        // Bypass Aspire's proxy. The proxy accepts connections even for a stopped node, so clients would wait for a timeout.
         return builder.AddExecutable($"{cluster.Resource.Name}-{NodeName(index)}", "dotnet", builder.AppHostDirectory)
             .WithHttpEndpoint(port, name: RaftStoreResource.ClientEndpoint, isProxied: false)
             .WithEndpoint(name: RaftStoreResource.PeerEndpoint, scheme: "tcp", isProxied: false)
@@ -132,7 +133,7 @@ public static class RaftStoreBuilderExtensions
 
     private static EndpointReferenceExpression PortOf(ExecutableResource node, string endpoint) => node.GetEndpoint(endpoint).Property(EndpointProperty.Port);
 
-    /// <summary>One item per node, separated by commas.</summary>
+    /// <summary>Builds a comma-separated list with one item per node.</summary>
     private static ReferenceExpression Join(RaftStoreResource cluster, Func<ExecutableResource, int, ReferenceExpression> item) =>
         cluster.Nodes.Select(item).Aggregate((left, right) => ReferenceExpression.Create($"{left},{right}"));
 }

@@ -2,7 +2,7 @@ using Aspire.Hosting.ApplicationModel;
 
 namespace RaftStore.Aspire.Hosting;
 
-/// <summary>A RaftStore cluster in an AppHost. It is healthy while it has a quorum.</summary>
+/// <summary>A RaftStore cluster in an AppHost. The resource is healthy while the cluster has a quorum.</summary>
 public sealed class RaftStoreResource : Resource, IResourceWithConnectionString
 {
     internal const string ClientEndpoint = "http";
@@ -16,13 +16,14 @@ public sealed class RaftStoreResource : Resource, IResourceWithConnectionString
     /// <summary>The processes of the nodes, named <c>NAME-n1</c>, <c>NAME-n2</c> and so on. Empty when the application is published.</summary>
     public IReadOnlyList<ExecutableResource> Nodes { get; internal set; } = [];
 
-    /// <summary>The endpoints of all nodes. When the application is published, it is the parameter <c>NAME-connection-string</c>.</summary>
+    /// <summary>The endpoints of all nodes. When the application is published, the connection string comes from the parameter
+    /// <c>NAME-connection-string</c>.</summary>
     public ReferenceExpression ConnectionStringExpression { get; internal set; } = ReferenceExpression.Empty;
 
-    /// <summary>Null for a folder in Aspire's store.</summary>
+    /// <summary>The data directory; null to use a folder in Aspire's store.</summary>
     internal string? DataDirectory { get; set; }
 
-    /// <summary>Null for the server from the package.</summary>
+    /// <summary>The path of the server program; null to use the server in this package.</summary>
     internal string? ServerPath { get; set; }
 
     internal Dictionary<string, string> Flags { get; } = [];

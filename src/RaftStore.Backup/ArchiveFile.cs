@@ -2,7 +2,8 @@ using System.Text.RegularExpressions;
 
 namespace RaftStore.Backup;
 
-/// <summary>A file with a full backup or a list of changes. Its path encodes the record's parameters, so a listing is enough to plan a restore.</summary>
+/// <summary>A file with a full backup or a list of changes. The file's path encodes all of this record's parameters, so a directory listing is enough to plan a
+/// restore.</summary>
 /// <remarks>
 /// <code>
 /// CLUSTER/snapshots/REVISION-TIME.snap[.enc-KEY]

@@ -8,13 +8,14 @@ namespace RaftStore.Backup;
 
 /// <summary>A store that was rebuilt from a backup and archived changes.</summary>
 /// <param name="Store">The state at the requested point. The caller owns it.</param>
-/// <param name="LastEntry">The id of the newest log entry that the restored files record.</param>
-/// <param name="IsNewest">True if the files that the restore read contain no change after the requested point.</param>
+/// <param name="LastEntry">The id of the newest log entry recorded in the restored files.</param>
+/// <param name="IsNewest">True if the restore found no change after the requested point in the files that it read.</param>
 public sealed record RestoredStore(KvStore Store, EntryId LastEntry, bool IsNewest);
 
-/// <summary>The full backups and archived changes in a directory or in S3. Each cluster has its own folder, named after its id.</summary>
+/// <summary>The full backups and archived changes in a directory or in S3. Each cluster has its own folder, named after the cluster id.</summary>
 /// <remarks>Both kinds of file are snapshot files, with their checksums, and optionally encrypted. Every method blocks, and reports failures as
-/// <see cref="BackupException"/>. A callback named <c>progress</c> receives the number of bytes since its last call, and may block. Not thread-safe.</remarks>
+/// <see cref="BackupException"/>. Each <c>progress</c> callback receives the number of bytes processed since its previous call, and may block. Not
+/// thread-safe.</remarks>
 public sealed class BackupArchive : IDisposable
 {
     private const string S3Scheme = "s3://";
@@ -22,7 +23,7 @@ public sealed class BackupArchive : IDisposable
     /// <summary>Sorts after all names.</summary>
     private const string LastName = "\uffff";
 
-    /// <summary>The maximum number of failed files to remember for deletion. Pruning eventually deletes the others.</summary>
+    /// <summary>The maximum number of failed files to remember for deletion. Failed files beyond this limit are eventually deleted by pruning.</summary>
     private const int MaxFailedFiles = 1000;
 
     // Files whose write or check failed, and that may still exist.
@@ -91,15 +92,16 @@ public sealed class BackupArchive : IDisposable
     public bool CanRead(ArchiveFile file) => KeyError(file) is null;
 
     /// <summary>Follows the archived changes from the given revision up to the first gap, and returns the last revision. Archiving resumes there.</summary>
-    /// <remarks>A listed file may be incomplete, because some S3 servers keep the beginning of an interrupted upload. So the last file is read, and ignored
-    /// if it is damaged or needs another key. Earlier files need no check, because each writer checked the file that it resumed from.</remarks>
+    /// <remarks>A listed file may be incomplete, because some S3 servers keep the beginning of an interrupted upload. This method therefore reads the last
+    /// file, and ignores that file if it is damaged or needs another key. Earlier files need no check, because each was checked when archiving resumed from
+    /// it.</remarks>
     public long Reach(ClusterId cluster, long revision, Action<int> progress) =>
         BackupCatalog.Follow(revision, List(cluster, isFull: false, ArchiveFile.FirstNameOf(revision))).Reverse()
             .FirstOrDefault(file => file.Revision > revision && IsIntact(file, progress))?.Revision ?? revision;
 
     /// <summary>Writes a file, reads it back and checks its checksums. Then marks a full backup as verified. A file that fails the check is deleted.</summary>
-    /// <param name="file">The file to create; its key must be <see cref="KeyId"/>.</param>
-    /// <param name="metadata">The last entry and the members.</param>
+    /// <param name="file">The file to create; its key id must be <see cref="KeyId"/>.</param>
+    /// <param name="metadata">The last log entry and the cluster's members.</param>
     /// <param name="write">Writes the content: a snapshot of the store, or a list of changes.</param>
     /// <param name="progress">Called while the file is read back.</param>
     public void Write(ArchiveFile file, SnapshotMetadata metadata, Action<IBufferWriter<byte>> write, Action<int> progress) => Use(() =>
@@ -108,7 +110,8 @@ public sealed class BackupArchive : IDisposable
         {
             _target.Write(file.Path, _keys is null ? Encode : sink => _keys.Encrypt(file.Path, sink, Encode));
 
-            // The SHA-256 proves that the file holds the bytes that were written. Parsing the content would build a second copy of the leases in memory.
+            // The SHA-256 proves that the file holds the bytes that were written. The content is not parsed, because parsing would build a second copy of the
+            // leases in memory.
             Read(file, reader =>
             {
                 for (int bytes; (bytes = reader.ReadBlock().Length) > 0;)
@@ -121,7 +124,8 @@ public sealed class BackupArchive : IDisposable
         }
         catch (BackupException failure)
         {
-            // Some S3 servers keep the beginning of a failed upload. Delete it now or, if the upload timed out, during the next listing.
+            // Some S3 servers keep the beginning of a failed upload. Delete the partial file now. If the upload timed out, the next listing deletes the file
+            // instead.
             _failed.Add(file);
             if (failure.InnerException is not OperationCanceledException)
             {
@@ -147,7 +151,8 @@ public sealed class BackupArchive : IDisposable
     });
 
     /// <summary>Deletes a cluster's old backups, and the changes that only those backups need. Ignores files not named like archive files.</summary>
-    /// <param name="verified">A backup that was just verified. It is always kept. If it is not in the target, nothing is deleted.</param>
+    /// <param name="verified">A backup that was just verified. This backup is always kept. If this backup is missing from the target, nothing is
+    /// deleted.</param>
     /// <param name="keep">How many verified backups to keep; at least 1.</param>
     /// <param name="afterEach">Called after each deletion.</param>
     public void Prune(ArchiveFile verified, int keep, Action afterEach) => Use(() =>
@@ -172,7 +177,7 @@ public sealed class BackupArchive : IDisposable
         return 0;
     });
 
-    /// <summary>Reads a whole file. Checks its checksums, its format and, in a full backup, the state hash.</summary>
+    /// <summary>Reads a whole file. Verifies the file's checksums, its format and, in a full backup, the state hash.</summary>
     public void Verify(ArchiveFile file, Action<int> progress) => Read(file, reader =>
     {
         if (file.After is null)
@@ -262,7 +267,7 @@ public sealed class BackupArchive : IDisposable
     {
         try
         {
-            // Keep a file of changes if it is intact. Another node may have resumed archiving from its end, so deleting it would leave a gap.
+            // Keep intact files of changes. Another node may have resumed archiving where such a file ends, so deleting the file would leave a gap.
             _failed.FindAll(file => !IsIntactChanges(file)).ForEach(file => _target.Delete(file.Path));
             _failed.Clear();
         }

@@ -1,17 +1,17 @@
 namespace RaftStore.Backup;
 
-/// <summary>Which state to restore. By default, the newest state in the target.</summary>
+/// <summary>Which state to restore. The default is the newest state in the backup target.</summary>
 /// <param name="Revision">The last revision to include.</param>
 /// <param name="Time">Only changes made up to this time are included. UTC.</param>
-/// <param name="Backup">The name of the full backup to start from; null for the newest verified backup before that point.</param>
+/// <param name="Backup">The name of the full backup to start from; null for the newest verified backup before the restore point.</param>
 public sealed record RestorePoint(long Revision = long.MaxValue, DateTime? Time = null, string? Backup = null);
 
 /// <summary>A range of restorable revisions, with the times at which its first and last revisions were saved.</summary>
 public sealed record RestorableRange(long FirstRevision, DateTime FirstTime, long LastRevision, DateTime LastTime);
 
 /// <summary>The files of one cluster in a target, oldest first.</summary>
-/// <remarks>Files of changes may overlap, because two nodes may write at the same time. All nodes have the same history, so an overlap is harmless. A restore
-/// cannot continue past a gap between files.</remarks>
+/// <remarks>Files of changes may overlap, because two nodes may write at the same time. All nodes have the same history, so overlapping files are harmless. A
+/// restore cannot continue past a gap between files.</remarks>
 public sealed record BackupCatalog(ClusterId Cluster, IReadOnlyList<ArchiveFile> Backups, IReadOnlyList<ArchiveFile> Changes)
 {
     /// <summary>The newest revision in any file, whether or not it can be restored; 0 if there are no files.</summary>
@@ -40,7 +40,8 @@ public sealed record BackupCatalog(ClusterId Cluster, IReadOnlyList<ArchiveFile>
 
     /// <summary>The files that a restore may need: one full backup, then files of changes.</summary>
     /// <remarks>A point-in-time plan includes all files up to the next gap, because file names do not show when each change was made.</remarks>
-    /// <exception cref="BackupException">The point is before the oldest backup, or the revision is in a gap or was not archived.</exception>
+    /// <exception cref="BackupException">The restore point is before the oldest backup, or the requested revision is in a gap or was never
+    /// archived.</exception>
     public IReadOnlyList<ArchiveFile> Plan(RestorePoint point)
     {
         DateTime time = point.Time ?? DateTime.MaxValue;
@@ -69,7 +70,8 @@ public sealed record BackupCatalog(ClusterId Cluster, IReadOnlyList<ArchiveFile>
 
     internal BackupException GapAfter(long revision) => NotFound(FormattableString.Invariant($"the archived changes have a gap after revision {revision}"));
 
-    /// <summary>Returns the files of changes from the given revision up to the first gap. Includes files that change only users or settings.</summary>
+    /// <summary>Returns the files of changes from the given revision up to the first gap. The result includes files that change only users or
+    /// settings.</summary>
     internal static IEnumerable<ArchiveFile> Follow(long revision, IEnumerable<ArchiveFile> changes)
     {
         foreach (ArchiveFile file in changes)

@@ -7,8 +7,8 @@ namespace RaftStore.Backup;
 /// <summary>Encrypts and authenticates files with the keys of a key file. The first key encrypts; any key decrypts.</summary>
 /// <remarks>
 /// This is the STREAM construction (Hoang, Reyhanitabar, Rogaway and Vizár, 2015) over AES-256-GCM. Each file has its own key, derived with HKDF-SHA256 from
-/// the secret, a random salt and the file's path. So a renamed file cannot be read. A chunk's nonce holds its number and marks the last chunk, so a reader
-/// detects chunks that were reordered, removed or appended.
+/// the secret, a random salt and the file's path. A renamed file therefore cannot be decrypted. Each nonce holds the chunk's number and a flag for the last
+/// chunk, so a reader detects chunks that were reordered, removed or appended.
 /// <code>
 /// file   8 bytes "RSBKENC1" | 32 bytes of salt | one or more chunks
 /// chunk  65,536 bytes of ciphertext, or fewer in the last chunk | 16 bytes of tag
@@ -23,7 +23,7 @@ internal sealed class BackupKeys
 
     private BackupKeys(byte[][] secrets) => (_secrets, Id) = (secrets, IdOf(secrets[0]));
 
-    /// <summary>Identifies the key that encrypts: eight hexadecimal digits.</summary>
+    /// <summary>The id of the key that encrypts new files, as eight hexadecimal digits.</summary>
     public string Id { get; }
 
     private static ReadOnlySpan<byte> Magic => "RSBKENC1"u8;
@@ -89,9 +89,9 @@ internal sealed class BackupKeys
     /// <summary>True if the key file has the key with that id.</summary>
     public bool Has(string id) => Array.Exists(_secrets, secret => IdOf(secret) == id);
 
-    /// <summary>Opens an encrypted file. Reading it throws <see cref="FormatException"/> unless the bytes are authentic.</summary>
-    /// <param name="file">The encrypted file. The caller still owns it.</param>
-    /// <param name="id">The key's id. <see cref="Has"/> must return true for it.</param>
+    /// <summary>Opens an encrypted file. Reads from the returned file throw <see cref="FormatException"/> if the bytes fail authentication.</summary>
+    /// <param name="file">The encrypted file. The caller keeps ownership of the file.</param>
+    /// <param name="id">The key's id. <see cref="Has"/> must return true for this id.</param>
     /// <exception cref="FormatException">The header or the last chunk is damaged.</exception>
     public IReadableFile Decrypt(IReadableFile file, string path, string id)
     {

@@ -1,6 +1,6 @@
 namespace RaftStore.Backup;
 
-/// <summary>A place that holds files: a directory, or a prefix in an S3 bucket. Paths are relative to it, with <c>/</c> between their parts.</summary>
+/// <summary>A place that holds files: a directory, or a prefix in an S3 bucket. Paths are relative to the target, with <c>/</c> between their parts.</summary>
 /// <remarks>Every method blocks, and reports a failure as a <see cref="BackupException"/>, a <see cref="StorageIoException"/> or an exception of
 /// <c>System.IO</c>. Not thread-safe.</remarks>
 internal abstract class BackupTarget : IDisposable
@@ -84,7 +84,7 @@ internal sealed class DirectoryTarget(string root, IFileSystem files) : BackupTa
 
     public override void Dispose()
     {
-        // A directory holds no resources.
+        // A directory target has nothing to release.
     }
 
     private string PathOf(string path) => Path.Combine(root, path);

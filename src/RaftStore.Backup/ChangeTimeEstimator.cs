@@ -7,11 +7,12 @@ namespace RaftStore.Backup;
 /// Thread-safe.</remarks>
 public sealed class ChangeTimeEstimator
 {
-    /// <summary>If the offset grows by more than this within a term, the wall clock was set forward, and a new offset is recorded.</summary>
+    /// <summary>The longest expected delay before an entry is observed. If the offset grows by more than this within a term, the estimator assumes that the
+    /// wall clock was set forward, and records a new offset.</summary>
     private const long MaxDelayMs = 1000;
 
-    /// <summary>The number of offsets to keep. Older changes use the oldest remaining offset, so their estimated times are too late by the time spent in
-    /// elections in between.</summary>
+    /// <summary>The number of offsets to keep. If a change's offset was dropped, the oldest remaining offset is used. The estimate is then late by the total
+    /// duration of the elections between the two offsets.</summary>
     private const int MaxPeriods = 64;
 
     private readonly Lock _gate = new();

@@ -19,7 +19,7 @@ internal sealed class S3HttpClientFactory : HttpClientFactory
         {
             HttpResponseMessage response = await base.SendAsync(request, cancellationToken);
 
-            // Buffer only the responses that the SDK parses. It does not parse downloads, and a response to HEAD has no body.
+            // Buffer only the responses that the SDK parses. The SDK does not parse downloads, and a response to HEAD has no body.
             if (request.Method != HttpMethod.Head && !(request.Headers.Contains("Range") && response.IsSuccessStatusCode))
             {
                 await response.Content.LoadIntoBufferAsync(MaxResponseBytes, cancellationToken);

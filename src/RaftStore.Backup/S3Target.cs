@@ -7,7 +7,7 @@ using Amazon.S3.Model;
 namespace RaftStore.Backup;
 
 /// <summary>A prefix in a bucket of Amazon S3 or of a compatible server. The AWS SDK finds the credentials, usually in the <c>AWS_*</c> variables.</summary>
-/// <param name="prefix">Empty, or ends with a slash.</param>
+/// <param name="prefix">The prefix in the bucket, which must be empty or end with a slash.</param>
 /// <param name="endpoint">The server's URL; null for Amazon S3.</param>
 /// <param name="cancellation">Cancels all requests.</param>
 internal sealed class S3Target(string bucket, string prefix, Uri? endpoint, CancellationToken cancellation) : BackupTarget
@@ -36,8 +36,8 @@ internal sealed class S3Target(string bucket, string prefix, Uri? endpoint, Canc
     {
         string start = $"{prefix}{folder}/";
 
-        // rclone's S3 server sorts by time, not by name, and ignores a start key that names no object. So stop only when every name on a page is past the upper
-        // bound.
+        // rclone's S3 server sorts by time, not by name, and ignores a start key that names no object. Stop listing only when every name on a page is past the
+        // upper bound.
         return Pages(start, after.Length == 0 ? null : start + after)
             .Select(page => (page.S3Objects ?? []).ConvertAll(file => (Name: file.Key[start.Length..], file.Size ?? 0)))
             .TakeWhile(page => page.Count == 0 || page.Exists(file => string.CompareOrdinal(file.Name, before) < 0))
@@ -65,7 +65,8 @@ internal sealed class S3Target(string bucket, string prefix, Uri? endpoint, Canc
         string region = Variable("AWS_REGION") ?? Variable("AWS_DEFAULT_REGION") ?? "us-east-1";
         AmazonS3Config config = new()
         {
-            // By default the SDK appends checksums to the body, and some servers store them as data. The files have their own checksums.
+            // By default the SDK appends checksums to the body, and some servers store them as data. Backup files have their own checksums, so they do not need
+            // the SDK's.
             RequestChecksumCalculation = RequestChecksumCalculation.WHEN_REQUIRED,
             ResponseChecksumValidation = ResponseChecksumValidation.WHEN_REQUIRED,
             MaxErrorRetry = 2,

@@ -4,7 +4,8 @@ using Microsoft.Extensions.Caching.Distributed;
 
 namespace RaftStore.Caching;
 
-/// <summary>An entry as it is stored. It includes its own expiration time, because the store's TTL is at least a second and may end late.</summary>
+/// <summary>An entry as it is stored. Each entry holds its own expiration time, because the store's TTLs cannot be shorter than a second and may expire
+/// late.</summary>
 /// <param name="Writer">The random id of the cache instance that wrote the entry.</param>
 /// <remarks><code>
 ///  0  u8   the format, 1
@@ -49,10 +50,12 @@ internal readonly record struct CacheEntry(long Writer, CacheEntryExpiration Exp
 /// <param name="SlidingTicks">How long the entry lives after each access; 0 if it does not slide.</param>
 internal readonly record struct CacheEntryExpiration(long AbsoluteTicks, long SlidingTicks)
 {
-    /// <summary>A lifetime of more than 100 years counts as unlimited. This avoids overflows, and the store's limit of 285 years.</summary>
+    /// <summary>A lifetime of more than 100 years counts as unlimited. This cap avoids overflows, and keeps TTLs below the store's limit of 285
+    /// years.</summary>
     private const long MaxLifetimeTicks = 100 * 365 * TimeSpan.TicksPerDay;
 
-    /// <summary>A key's TTL is its entry's lifetime plus this margin, so the TTL meets the store's minimum and a last-moment read can renew it.</summary>
+    /// <summary>The margin that is added to an entry's lifetime to get its key's TTL. The margin keeps the TTL from being below the store's minimum, and lets a
+    /// last-moment read renew the entry.</summary>
     private const long TtlMarginTicks = TimeSpan.TicksPerSecond;
 
     public bool IsSliding => SlidingTicks > 0;
@@ -67,7 +70,7 @@ internal readonly record struct CacheEntryExpiration(long AbsoluteTicks, long Sl
             throw new ArgumentOutOfRangeException(nameof(options), options.AbsoluteExpiration, "AbsoluteExpiration must be in the future.");
         }
 
-        // A sliding expiration matters only if it is shorter than the absolute one. Otherwise drop it, to make reads cheaper.
+        // A sliding expiration matters only if it is shorter than the absolute one. Drop any other sliding expiration, to make reads cheaper.
         long sliding = options.SlidingExpiration?.Ticks ?? 0;
         return new CacheEntryExpiration(
             lifetime > MaxLifetimeTicks ? long.MaxValue : nowTicks + lifetime, sliding < Math.Min(lifetime, MaxLifetimeTicks) ? sliding : 0);

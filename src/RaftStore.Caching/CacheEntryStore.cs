@@ -23,7 +23,7 @@ internal sealed class CacheEntryStore(IRaftStoreClient client, CacheKeys keys, T
         return Decode(stored);
     }
 
-    /// <param name="nowTicks">The time from which the expiration counts.</param>
+    /// <param name="nowTicks">The current time, from which the entry's lifetime is measured.</param>
     public Task WriteAsync(string entryKey, byte[] entry, CacheEntryExpiration expiration, long nowTicks)
     {
         TimeSpan? ttl = expiration.Ttl(nowTicks);
@@ -32,7 +32,8 @@ internal sealed class CacheEntryStore(IRaftStoreClient client, CacheKeys keys, T
         return (expiration.IsSliding ? txn.Put(deadlineKey, Sortable(nowTicks + expiration.SlidingTicks), ttl) : txn.Delete(deadlineKey)).CommitAsync();
     }
 
-    /// <param name="mustNotify">Whether to notify watches even if the entry does not exist. This writes an empty value, which readers ignore.</param>
+    /// <param name="mustNotify">Whether to notify watches even if the entry does not exist. To trigger the watches, this method writes an empty value, which
+    /// readers ignore.</param>
     public async Task DeleteAsync(string entryKey, bool mustNotify)
     {
         TxnResult result = await client.Txn().Delete(entryKey).Delete(keys.Deadline(entryKey)).CommitAsync().ConfigureAwait(false);
@@ -72,7 +73,7 @@ internal sealed class CacheEntryStore(IRaftStoreClient client, CacheKeys keys, T
             return stored;
         }
 
-        // Still a hit if the entry was replaced during this read, or if another reader has already extended the deadline.
+        // The read is still a cache hit if the entry was replaced meanwhile, or if another reader has already extended the deadline.
         StoreEntry? current = result.Operations[0].Entry;
         return current?.ModRevision != stored.ModRevision || result.Operations[1].Entry?.Value > now ? current : null;
     }

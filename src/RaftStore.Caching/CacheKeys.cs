@@ -13,7 +13,8 @@ namespace RaftStore.Caching;
 /// </code></remarks>
 internal sealed class CacheKeys(string prefix)
 {
-    /// <summary>Twice HybridCache's default limit. At up to 9 bytes per encoded character, such a key fits in the server's 32 KiB request line.</summary>
+    /// <summary>The maximum length of an unhashed key: twice HybridCache's default limit. Even at 9 bytes per encoded character, a key of this length fits in
+    /// the server's 32 KiB request line.</summary>
     public const int MaxPlainChars = 2048;
 
     private readonly string _plainPrefix = prefix + "e/";

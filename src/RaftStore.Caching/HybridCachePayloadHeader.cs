@@ -15,7 +15,7 @@ namespace RaftStore.Caching;
 /// </code></remarks>
 internal sealed record HybridCachePayloadHeader(long CreatedTicks, IReadOnlyList<string> Tags)
 {
-    /// <summary>To remove a tag, HybridCache sets the key with this prefix and the tag to the current time.</summary>
+    /// <summary>The prefix of the keys that record tag removals. To remove a tag, HybridCache writes the current time to that tag's key.</summary>
     public const string TagKeyPrefix = "__MSFT_HCT__";
 
     /// <summary>The tag that every value has.</summary>
@@ -54,6 +54,6 @@ internal sealed record HybridCachePayloadHeader(long CreatedTicks, IReadOnlyList
         }
     }
 
-    /// <summary>Whether a tag's removal, given as the value of the tag's key, applies to this payload.</summary>
+    /// <summary>Whether a tag removal invalidates this payload. The argument is the value of the tag's key, which holds the time of the removal.</summary>
     public bool IsRemovedBy(ReadOnlyMemory<byte> removal) => BinaryPrimitives.TryReadInt64LittleEndian(removal.Span, out long ticks) && CreatedTicks <= ticks;
 }

@@ -2,12 +2,14 @@ using RaftStore.Client;
 
 namespace RaftStore.Caching;
 
-/// <summary>Watches the cache's keys in the store, and invalidates the local copies of those that change. It never writes to the store.</summary>
-/// <remarks>The watch on entries omits values, so this instance's own writes also evict its copies. This costs one read, but clears any stale copy from a
-/// concurrent read. The watch on tags includes values, to skip this instance's own removals: replaying them would hide newer entries.</remarks>
+/// <summary>Watches the cache's keys in the store, and invalidates the local copies of those that change. The watcher never writes to the store.</summary>
+/// <remarks>The watch on entries omits values, so this instance also evicts a local copy after its own write. That eviction costs one extra read, but clears
+/// any stale copy left by a concurrent read. The watch on tags includes values, so that this instance can recognize and skip its own tag removals. Replaying
+/// those removals would hide newer entries.</remarks>
 internal sealed class InvalidationWatcher(RaftStoreCache cache, LocalCacheInvalidator copies, CancellationToken stopping)
 {
-    /// <summary>The delay after a watch fails. The client retries outages itself, so such errors (a missing permission, say) need an operator.</summary>
+    /// <summary>The delay after a watch fails. The client itself retries during outages, so the errors that remain, such as a missing permission, need an
+    /// operator.</summary>
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(2);
 
     /// <summary>Runs until it is stopped or the client is disposed of. Never throws.</summary>
@@ -25,7 +27,8 @@ internal sealed class InvalidationWatcher(RaftStoreCache cache, LocalCacheInvali
             {
                 if (hasGap)
                 {
-                    // Changes may have been missed, so evict all copies. This also covers missed tag removals, because each read from the store checks tags.
+                    // Changes may have been missed, so evict all copies. Eviction also handles missed tag removals, because each read from the store checks the
+                    // entry's tags.
                     revision = await cache.Client.GetRevisionAsync(stopping).ConfigureAwait(false);
                     await copies.InvalidateAllAsync().ConfigureAwait(false);
                     hasGap = false;

@@ -8,13 +8,15 @@ namespace RaftStore.Caching;
 /// a call evicts its copy if the version changed meanwhile.</remarks>
 internal sealed class LocalCacheInvalidator(HybridCache hybrid, IMemoryCache memory, RaftStoreCache cache)
 {
-    // Keys share these counters. A collision only costs another read.
+    // Keys share these version counters. If two keys share a counter, the only cost is an extra read.
     private readonly long[] _versions = new long[4096];
 
     public long VersionOf(string key) => Volatile.Read(ref Version(key));
 
-    /// <summary>Call this after a call that may have saved a copy, with the version from before the call.</summary>
-    /// <param name="hasFailed">Whether the call threw. Concurrent callers that share its read may still cache the value, so the version is raised.</param>
+    /// <summary>Evicts the local copy if the key's version has changed. Call this method after any cache call that may have saved a copy, and pass the version
+    /// from before that call.</summary>
+    /// <param name="hasFailed">Whether the call threw. After a failure the key's version is raised, because concurrent callers that share the same read may
+    /// still cache the value.</param>
     public void EvictIfChanged(string key, long version, bool hasFailed)
     {
         // A long key is stored under its hash, so a watch event cannot identify it. Always evict its copy.
@@ -57,7 +59,7 @@ internal sealed class LocalCacheInvalidator(HybridCache hybrid, IMemoryCache mem
             return;
         }
 
-        // The application shares this memory cache. Remove only the entries whose type is from HybridCache's assembly.
+        // The application shares this memory cache. Remove only HybridCache's entries, whose types are defined in its assembly.
         foreach (object key in listable.Keys)
         {
             if (memory.TryGetValue(key, out object? value) && value?.GetType().Assembly == hybrid.GetType().Assembly)

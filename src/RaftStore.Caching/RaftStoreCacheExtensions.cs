@@ -11,13 +11,14 @@ namespace Microsoft.Extensions.DependencyInjection;
 /// <summary>Registers RaftStore as the distributed cache.</summary>
 public static class RaftStoreCacheExtensions
 {
-    /// <summary>The service key under which the application's HybridCache stays registered once it is wrapped.</summary>
+    /// <summary>The service key of the application's original HybridCache, after it has been wrapped.</summary>
     private static readonly object InnerKey = new();
 
-    /// <summary>Registers one singleton as <see cref="IDistributedCache"/> and as <see cref="IBufferDistributedCache"/>. It uses the registered
+    /// <summary>Registers one singleton as <see cref="IDistributedCache"/> and as <see cref="IBufferDistributedCache"/>. The cache uses the registered
     /// <see cref="IRaftStoreClient"/>, and the registered <see cref="TimeProvider"/> if there is one. An invalid option fails when the host starts.</summary>
-    /// <remarks>A failed call throws the client's exception. It is also logged in the category <c>RaftStore.Caching</c>, and counted in
-    /// <c>raftstore.cache.errors</c> of the meter with the same name. Cancelling a write ends only the wait; the write may still be applied.</remarks>
+    /// <remarks>A failed call throws the client's exception. The failure is also logged in the category <c>RaftStore.Caching</c>, and counted in the metric
+    /// <c>raftstore.cache.errors</c>. The meter has the same name as the log category. Cancelling a write ends only the wait; the write may still be
+    /// applied.</remarks>
     public static IServiceCollection AddRaftStoreCache(this IServiceCollection services, Action<RaftStoreCacheOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(services);
@@ -35,7 +36,7 @@ public static class RaftStoreCacheExtensions
     }
 
     /// <summary>Makes another instance's <c>SetAsync</c>, <c>RemoveAsync</c> and <c>RemoveByTagAsync</c> invalidate this instance's local copies. Call this
-    /// after <c>AddHybridCache</c> and <see cref="AddRaftStoreCache"/>. It applies to the <see cref="HybridCache"/> without a service key.</summary>
+    /// after <c>AddHybridCache</c> and <see cref="AddRaftStoreCache"/>. Only the <see cref="HybridCache"/> that has no service key is affected.</summary>
     /// <remarks>The cache starts watching the store when it is first resolved. While the store cannot be reached, local copies are served until they expire.
     /// Afterwards, the cache catches up.</remarks>
     /// <exception cref="InvalidOperationException">One of the two caches is not registered yet.</exception>

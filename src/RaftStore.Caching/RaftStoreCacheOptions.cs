@@ -6,7 +6,7 @@ namespace RaftStore.Caching;
 /// <summary>The options of <c>AddRaftStoreCache</c>.</summary>
 public sealed class RaftStoreCacheOptions
 {
-    /// <summary>Short enough that the prefix plus the longest cache key fits in an HTTP request line.</summary>
+    /// <summary>The length limit of the key prefix, chosen so that the prefix plus the longest cache key fits in an HTTP request line.</summary>
     private const int MaxPrefixChars = 256;
 
     /// <summary>Precedes every key in the store; 1 to 256 characters. The default is <c>cache/</c>. Instances with the same prefix share their entries. The

@@ -8,17 +8,19 @@ namespace RaftStore.Caching;
 [SuppressMessage("Usage", "VSTHRD003", Justification = "The tasks run on the thread pool, and capture no synchronization context.")]
 internal sealed class WriteQueue(TimeProvider clock)
 {
-    /// <summary>The keys per generation: about a second of heavy writing. An outdated write usually arrives only microseconds late.</summary>
+    /// <summary>The maximum number of keys in one generation of write times: about a second of heavy writing. A second is enough, because an outdated write
+    /// usually arrives only microseconds after the newer write.</summary>
     private const int MaxRecentKeys = 10_000;
 
     private readonly object _gate = new();
     private readonly Dictionary<string, QueuedWrite> _lastWrites = [];
 
-    // The time of each key's newest write, in two generations. When the recent generation is full, it replaces the previous generation.
+    // The time of each key's newest write, kept in two dictionaries (generations). When the recent generation is full, it becomes the previous generation, and
+    // the older times are dropped.
     private Dictionary<string, long> _recentTicks = [];
     private Dictionary<string, long> _previousTicks = [];
 
-    /// <summary>Queues a write. It cannot be cancelled, because the next write could then overtake it.</summary>
+    /// <summary>Queues a write. A queued write cannot be cancelled, because the next write could then overtake it.</summary>
     /// <param name="beganTicks">When the caller's operation began, in UTC ticks; null means now. The write is skipped if a newer write was queued.</param>
     public Task EnqueueAsync(string key, Func<Task> send, long? beganTicks)
     {

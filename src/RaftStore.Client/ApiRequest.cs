@@ -3,7 +3,7 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace RaftStore.Client;
 
-/// <summary>One API request. Every attempt sends it unchanged.</summary>
+/// <summary>One API request. Every attempt sends the same request.</summary>
 internal sealed record ApiRequest
 {
     public const string Json = "application/json";
@@ -21,13 +21,14 @@ internal sealed record ApiRequest
     /// <summary>Whether the request may change the store. A write is retried only if it cannot be applied twice.</summary>
     public bool IsWrite { get; init; }
 
-    /// <summary>Whether the request needs a node that has a leader. It goes to the leader first.</summary>
+    /// <summary>Whether the request needs a node that has a leader. Such a request goes to the leader first.</summary>
     public bool PrefersLeader { get; init; }
 
-    /// <summary>Whether the request reads keys. Such a request goes to the client's own zone first, even if <see cref="PrefersLeader"/> is set.</summary>
+    /// <summary>Whether the request reads keys. Key reads go to the client's own zone first, even if <see cref="PrefersLeader"/> is set.</summary>
     public bool IsKeyRead { get; init; }
 
-    /// <summary>Whether the write is numbered in the client's session, unless it has an <see cref="IdempotencyKey"/>.</summary>
+    /// <summary>Whether the write gets a sequence number in the client's session. A write with an <see cref="IdempotencyKey"/> does not use the
+    /// session.</summary>
     public bool UsesSession { get; init; }
 
     /// <summary>The caller's idempotency key; null for none.</summary>
@@ -42,13 +43,13 @@ internal sealed record ApiRequest
     /// <summary>How long the node may wait before it begins to respond, in addition to the client's timeout.</summary>
     public TimeSpan Wait { get; init; }
 
-    /// <summary>A shorter limit for the first attempt than <see cref="RaftStoreClientOptions.AttemptTimeout"/>.</summary>
+    /// <summary>The timeout of the first attempt, used if it is shorter than <see cref="RaftStoreClientOptions.AttemptTimeout"/>.</summary>
     public TimeSpan AttemptTimeout { get; init; } = TimeSpan.MaxValue;
 
-    /// <summary>A lower limit than <see cref="RaftStoreClientOptions.MaxResponseBytes"/>.</summary>
+    /// <summary>The size limit of this request's response, used if it is lower than <see cref="RaftStoreClientOptions.MaxResponseBytes"/>.</summary>
     public int MaxResponseBytes { get; init; } = int.MaxValue;
 
-    /// <summary>The body. A write is always sent with content, even if the body is empty.</summary>
+    /// <summary>The body. A write always has an HTTP content object, even if the body is empty.</summary>
     public ReadOnlyMemory<byte> Body { get; init; }
 
     /// <summary>The value of the Content-Type header; null to omit the header.</summary>
@@ -69,7 +70,8 @@ internal sealed record ApiRequest
     /// <summary>Whether the caller reads the body of a 200 response as a stream.</summary>
     public StreamKind Stream { get; init; }
 
-    /// <summary>Whether the request shares an HTTP/2 connection. Never set for a write: see <see cref="SendTrackingContent"/>.</summary>
+    /// <summary>Whether the request shares an HTTP/2 connection. Writes never use HTTP/2, because <see cref="SendTrackingContent"/> relies on
+    /// HTTP/1.1.</summary>
     public bool IsMultiplexed { get; init; }
 
     /// <summary>Whether the request is internal to the client. Internal requests are not traced.</summary>
@@ -84,7 +86,7 @@ internal sealed record ApiRequest
     /// <summary>Whether the request is expected to stay open, like a watch or a lock wait.</summary>
     public bool IsLongRunning => Wait > TimeSpan.Zero || Stream == StreamKind.Watch;
 
-    /// <summary>A read. Unless it is stale, it goes to the leader first.</summary>
+    /// <summary>A read. A linearizable read goes to the leader first.</summary>
     public static ApiRequest Get(string target, string operation = Admin, ReadConsistency consistency = ReadConsistency.Linearizable) =>
         new() { Operation = operation, Method = HttpMethod.Get, Target = target, PrefersLeader = consistency == ReadConsistency.Linearizable };
 
@@ -112,12 +114,12 @@ internal enum StreamKind
     /// <summary>The response is read into memory.</summary>
     None,
 
-    /// <summary>The stream cannot be resumed, so it stays on its node.</summary>
+    /// <summary>A snapshot stream cannot be resumed, so it never moves to another node.</summary>
     Snapshot,
 
-    /// <summary>The stream leaves a node that stops responding.</summary>
+    /// <summary>A list stream moves to another node if its node stops responding.</summary>
     List,
 
-    /// <summary>The stream also leaves a node that is cut off from the leader.</summary>
+    /// <summary>A watch moves to another node if its node stops responding or is cut off from the leader.</summary>
     Watch,
 }

@@ -7,7 +7,7 @@ namespace RaftStore.Client;
 /// <summary>The response of one node.</summary>
 internal sealed class ApiResponse(ClientCall call, NodeEndpoint node, HttpResponseMessage message, byte[] body)
 {
-    /// <summary>In a response, this header holds the node's cluster id. In a request, it holds the id of the intended cluster.</summary>
+    /// <summary>In a response, this header holds the node's cluster id. In a request, the header holds the id of the intended cluster.</summary>
     public const string ClusterHeader = "RaftStore-Cluster";
 
     private ProblemResponse? _problem;
@@ -36,7 +36,8 @@ internal sealed class ApiResponse(ClientCall call, NodeEndpoint node, HttpRespon
     /// <summary>Whether a proxy reports that it cannot reach its node.</summary>
     public bool IsFromFailedProxy => Status is 502 or 503 or 504 && Problem.Type is null && Header("RaftStore-Node") is null;
 
-    /// <summary>Whether the state machine produced this response. With an idempotency key, such a response also covers all earlier attempts.</summary>
+    /// <summary>Whether the state machine produced this response. With an idempotency key, the state machine's response also settles the outcome of all earlier
+    /// attempts.</summary>
     public bool IsConclusive => IsSuccess || (Status is 404 or 409 or 410 or 412 && Problem.Type is not null && Code != RaftStoreErrorCode.SessionExpired);
 
     /// <summary>The id of the responding node's cluster; null if the node has no cluster id yet.</summary>
@@ -50,20 +51,20 @@ internal sealed class ApiResponse(ClientCall call, NodeEndpoint node, HttpRespon
     /// <summary>The error body; empty if it is missing or unreadable. Kestrel's own error responses have no body.</summary>
     public ProblemResponse Problem => _problem ??= ReadProblem();
 
-    /// <summary>What this failed attempt did to the store. For a write, the error body gives the outcome. Without a body, a 4xx means "not applied". Any other
-    /// status means "unknown", because the response may come from a proxy.</summary>
+    /// <summary>Whether this failed attempt changed the store. For a write, the error body gives the outcome. If there is no error body, a 4xx status means
+    /// "not applied". Any other status means "unknown", because the response may come from a proxy.</summary>
     public WriteOutcome Outcome => !call.Request.IsWrite ? WriteOutcome.NotApplied : Problem.Outcome switch
     {
         _ when Code == RaftStoreErrorCode.ResultForgotten => WriteOutcome.Applied,
         "not-applied" => WriteOutcome.NotApplied,
 
-        // The server refused this attempt. Its "unknown" refers only to possible earlier attempts, which the client tracks itself.
+        // The server refused this attempt. The server's "unknown" outcome refers only to earlier attempts, which the client tracks itself.
         "unknown" when call.OwnsKey && ((Status is 429 or 503 or 507 && !IsProxied) || Code == RaftStoreErrorCode.SessionExpired) => WriteOutcome.NotApplied,
         "unknown" => WriteOutcome.Unknown,
         _ => Status is >= 300 and < 500 ? WriteOutcome.NotApplied : WriteOutcome.Unknown,
     };
 
-    /// <summary>Whether the response passed through an HTTP proxy. A proxy such as nginx may have tried another node first.</summary>
+    /// <summary>Whether the response passed through an HTTP proxy. A proxy such as nginx may already have sent the request to another node.</summary>
     private bool IsProxied => (Header("Server") ?? Header("Via")) is not null;
 
     public string? Header(string name) => message.Headers.NonValidated.TryGetValues(name, out HeaderStringValues values) ? values.ToString() : null;
@@ -72,7 +73,7 @@ internal sealed class ApiResponse(ClientCall call, NodeEndpoint node, HttpRespon
     public long? Number(string name, NumberStyles style = NumberStyles.None) =>
         long.TryParse(Header(name), style, CultureInfo.InvariantCulture, out long number) ? number : null;
 
-    /// <summary>A header that must be a decimal number.</summary>
+    /// <summary>Reads a header as a decimal number, and throws if it is missing or malformed.</summary>
     public long Required(string name) => Number(name) ?? throw Malformed($"without the header {name}");
 
     /// <summary>The mod revision in a strong <c>ETag</c>; null when there is none.</summary>

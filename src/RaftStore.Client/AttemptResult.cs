@@ -3,7 +3,7 @@ using System.Security.Authentication;
 
 namespace RaftStore.Client;
 
-/// <summary>The result of one attempt: a response or an error. For an error, it also records whether the request may have been sent.</summary>
+/// <summary>The result of one attempt: a response or an error. For an error, the result also records whether the request may have been sent.</summary>
 internal readonly struct AttemptResult
 {
     public AttemptResult(ApiResponse response)
@@ -31,7 +31,7 @@ internal readonly struct AttemptResult
     /// <summary>Whether the client ended the attempt.</summary>
     public bool TimedOut { get; }
 
-    /// <summary>Describes the failure. In an error message, the text follows the endpoint's address.</summary>
+    /// <summary>Describes the failure. Error messages put this text after the endpoint's address.</summary>
     public string Describe()
     {
         if (Response is { } response)
@@ -55,7 +55,8 @@ internal readonly struct AttemptResult
     }
 
     /// <summary>Whether an error came before there was a connection.</summary>
-    /// <param name="isCancelled">Whether the attempt was cancelled. If false, an OperationCanceledException means that connecting timed out.</param>
+    /// <param name="isCancelled">Whether the attempt was cancelled. If the attempt was not cancelled, an OperationCanceledException means that connecting timed
+    /// out.</param>
     public static bool NeverConnected(Exception? error, bool isCancelled) => error is OperationCanceledException ? !isCancelled
         : (error as HttpRequestException)?.HttpRequestError
             is HttpRequestError.ConnectionError or HttpRequestError.NameResolutionError or HttpRequestError.SecureConnectionError;

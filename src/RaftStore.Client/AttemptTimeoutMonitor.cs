@@ -1,17 +1,18 @@
 namespace RaftStore.Client;
 
-/// <summary>Watches all running attempts with one timer. It ends attempts that time out, triggers probes while an attempt is stalled, and moves
-/// repeatable attempts away from a node that has failed. A slow request on a healthy node is not duplicated.</summary>
+/// <summary>Watches all running attempts with one timer. The monitor ends attempts that time out, and triggers probes while an attempt is stalled. If a node
+/// fails, attempts that are safe to repeat move to another node. A slow request on a healthy node is not duplicated.</summary>
 /// <remarks>Thread-safe. The timer stops while there is nothing to watch.</remarks>
 internal sealed class AttemptTimeoutMonitor
 {
-    /// <summary>The timer's period, and so the precision of timeouts.</summary>
+    /// <summary>The timer's period, which determines the precision of timeouts.</summary>
     public static readonly TimeSpan Tick = TimeSpan.FromMilliseconds(50);
 
-    /// <summary>An attempt or probe counts as stalled after this time. It is far above normal write latency, and far below an election timeout.</summary>
+    /// <summary>An attempt or probe counts as stalled after this time. The value is far above normal write latency, and far below an election
+    /// timeout.</summary>
     public static readonly TimeSpan StallTime = TimeSpan.FromMilliseconds(150);
 
-    /// <summary>The timer's period while there are only streams and background probes.</summary>
+    /// <summary>The timer's period while only streams and background probes are running.</summary>
     private static readonly TimeSpan IdleTick = TimeSpan.FromMilliseconds(250);
 
     /// <summary>How long the nodes are probed more often after a failure or a change of leader.</summary>
@@ -42,7 +43,7 @@ internal sealed class AttemptTimeoutMonitor
     public bool HasEnded(ClientCall call) => _isClosing && (!call.Request.IsCleanup || Volatile.Read(ref _isClosed));
 
     /// <summary>Begins an attempt. If the client's disposal has ended the call, the returned attempt is already cancelled.</summary>
-    /// <param name="limit">When the attempt times out.</param>
+    /// <param name="limit">The time at which the attempt times out.</param>
     public CallAttempt Begin(ClientCall call, NodeEndpoint? node, TimeSpan limit)
     {
         CallAttempt attempt = new(this, call, node) { StartedAt = _context.Now, Limit = limit, Term = _endpoints.LeaderTerm };
@@ -123,8 +124,8 @@ internal sealed class AttemptTimeoutMonitor
     }
 
     /// <summary>Cancels the attempts that have timed out or should move to another node.</summary>
-    /// <param name="streaming">Receives the nodes that serve a stream or a lock wait.</param>
-    /// <returns>Whether an attempt is stalled, or something has just failed.</returns>
+    /// <param name="streaming">The set to which this method adds each node that is serving a stream or a lock wait.</param>
+    /// <returns>Whether an attempt is stalled, or a failure or a change of leader happened recently.</returns>
     private bool Inspect(TimeSpan now, HashSet<NodeEndpoint> streaming)
     {
         lock (_running)

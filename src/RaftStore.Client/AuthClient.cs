@@ -16,7 +16,7 @@ public sealed class AuthClient
     public async Task<bool> IsEnabledAsync(CancellationToken cancellationToken = default) =>
         (await ReadAsync("", ApiJson.Default.AuthStatus, cancellationToken).ConfigureAwait(false)).Enabled;
 
-    /// <summary>Enables or disables authentication. To enable it, there must be a user with the role <c>root</c>.</summary>
+    /// <summary>Enables or disables authentication. Enabling authentication requires a user with the role <c>root</c>.</summary>
     public Task SwitchAsync(bool isOn, CancellationToken cancellationToken = default) =>
         WriteAsync(ApiRequest.Write(HttpMethod.Post, Target + (isOn ? "/enable" : "/disable")), cancellationToken);
 
@@ -74,8 +74,8 @@ public sealed class AuthClient
         (await ReadAsync("/tokens", ApiJson.Default.TokenList, cancellationToken).ConfigureAwait(false)).Tokens;
 
     /// <summary>Creates a token for a machine.</summary>
-    /// <param name="ttl">Its time to live; null if it never expires.</param>
-    /// <returns>The new token. Its secret (<see cref="TokenInfo.Token"/>) cannot be retrieved later.</returns>
+    /// <param name="ttl">The token's time to live; null if it never expires.</param>
+    /// <returns>The new token. The token's secret (<see cref="TokenInfo.Token"/>) cannot be retrieved later.</returns>
     public async Task<TokenInfo> MakeTokenAsync(string name, IReadOnlyList<string> roles, TimeSpan? ttl = null, CancellationToken cancellationToken = default)
     {
         CreateTokenRequest body = new(name, roles, ttl is { } lifetime ? ApiDuration.Format(lifetime) : null);

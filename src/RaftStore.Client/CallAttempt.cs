@@ -1,6 +1,6 @@
 namespace RaftStore.Client;
 
-/// <summary>One attempt of a call, or one wait between its attempts. Its token is cancelled by the caller, or by the
+/// <summary>One attempt of a call, or one wait between its attempts. The attempt can be cancelled by the caller or by the
 /// <see cref="AttemptTimeoutMonitor"/>.</summary>
 /// <remarks>The code that begins an attempt must call <see cref="End"/>. This token source has no timer, so it needs no disposal.</remarks>
 internal sealed class CallAttempt : CancellationTokenSource
@@ -25,7 +25,7 @@ internal sealed class CallAttempt : CancellationTokenSource
     /// <summary>The term of the latest known leader when the attempt began; 0 if none was known.</summary>
     public long Term { get; init; }
 
-    /// <summary>When the attempt times out.</summary>
+    /// <summary>The time at which the attempt times out.</summary>
     public TimeSpan Limit
     {
         get => new(Volatile.Read(ref _limitTicks));
@@ -38,7 +38,7 @@ internal sealed class CallAttempt : CancellationTokenSource
     /// <summary>Whether the monitor ended the attempt because another node is now a better choice.</summary>
     public bool IsMoved { get; set; }
 
-    /// <summary>The connection pool in which this attempt counts as a long-running stream; null for none.</summary>
+    /// <summary>The connection pool that counts this attempt among its long-running requests; null for none.</summary>
     public ConnectionPool? Pool { get; set; }
 
     public void End()

@@ -17,7 +17,8 @@ internal sealed class ClientCall(ApiRequest request, TimeSpan deadline, Cancella
     /// <summary>Null until an attempt has failed.</summary>
     public FailedAttempts? Failures { get; set; }
 
-    /// <summary>The call's credentials. They must not change while a write's outcome is unknown, because the server deduplicates writes per account.</summary>
+    /// <summary>The call's credentials. The credentials must not change while a write's outcome is unknown, because the server deduplicates writes per
+    /// account.</summary>
     public Task<RaftStoreCredentials?>? Credentials { get; set; }
 
     /// <summary>The value of the Authorization header; null for none.</summary>
@@ -26,15 +27,15 @@ internal sealed class ClientCall(ApiRequest request, TimeSpan deadline, Cancella
     /// <summary>The value of the Idempotency-Key header; null for none.</summary>
     public string? IdempotencyKey { get; set; } = request.IdempotencyKey;
 
-    /// <summary>The write's place in a session; null if it has none.</summary>
+    /// <summary>The write's session and sequence number; null if the write uses no session.</summary>
     public SessionWrite? SessionWrite { get; set; }
 
-    /// <summary>Whether the client generated the idempotency key. Such a key is unique to this call.</summary>
+    /// <summary>Whether the client generated the idempotency key. A generated key is unique to this call.</summary>
     public bool OwnsKey => IdempotencyKey is not null && request.IdempotencyKey is null;
 
     /// <summary>Whether a retry is unsafe after an attempt with an unknown outcome.</summary>
     public bool MustNotRepeat => request.IsWrite && !request.IsRepeatable && IdempotencyKey is null;
 
-    /// <summary>What the failed attempts so far may have done.</summary>
+    /// <summary>Whether the failed attempts so far may have changed the store.</summary>
     public WriteOutcome Outcome => request.IsWrite && Failures is { MayHaveBeenReceived: true } ? WriteOutcome.Unknown : WriteOutcome.NotApplied;
 }

@@ -12,14 +12,14 @@ internal sealed class ClientContext(RaftStoreClientOptions options)
 
     public ILogger Log { get; } = options.LoggerFactory?.CreateLogger(RaftStoreTelemetry.Name) ?? NullLogger.Instance;
 
-    /// <summary>The monotonic time since the client was created. Every point in time within the client is measured like this.</summary>
+    /// <summary>The monotonic time since the client was created. All of the client's timestamps use this clock.</summary>
     public TimeSpan Now => options.TimeProvider.GetElapsedTime(_origin);
 
     public static TimeSpan Min(TimeSpan left, TimeSpan right) => left < right ? left : right;
 
     public static TimeSpan Max(TimeSpan left, TimeSpan right) => left > right ? left : right;
 
-    /// <summary>Creates a stopped timer. Its callback does not inherit the caller's trace or log scopes.</summary>
+    /// <summary>Creates a stopped timer. The timer's callback does not inherit the caller's trace or log scopes.</summary>
     public ITimer CreateTimer(Action callback)
     {
         using AsyncFlowControl? flow = ExecutionContext.IsFlowSuppressed() ? null : ExecutionContext.SuppressFlow();

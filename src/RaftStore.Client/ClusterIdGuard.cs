@@ -22,7 +22,7 @@ internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transp
         /// <summary>Only reads. The nodes that respond have no leader, so only stale reads succeed.</summary>
         Reads,
 
-        /// <summary>No requests yet, because the nodes that respond may belong to another cluster.</summary>
+        /// <summary>No request may be sent yet, because the nodes that respond may belong to another cluster.</summary>
         Nothing,
     }
 
@@ -41,7 +41,8 @@ internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transp
                 Task<ClusterIdVerdict> comparison;
                 lock (_gate)
                 {
-                    // All waiting requests share one comparison of the cluster ids. If the comparison is inconclusive, the next request starts a new one.
+                    // All waiting requests share one comparison of the cluster ids. If the comparison is inconclusive, the next request starts a new
+                    // comparison.
                     comparison = _comparison = _comparison is { IsCompleted: false } running ? running : CompareAsync(call.Authorization);
                 }
 
@@ -114,8 +115,8 @@ internal sealed class ClusterIdGuard(ClientContext context, HttpTransport transp
         return allowed;
     }
 
-    /// <summary>Throws if at least half of the endpoints are both unreachable and missing from the member list. The responding nodes then probably belong to
-    /// the wrong cluster.</summary>
+    /// <summary>Throws if at least half of the endpoints are both unreachable and missing from the member list. In that case, the nodes that responded probably
+    /// belong to a different cluster than the user intended.</summary>
     private async Task<ClusterIdVerdict> CheckSilentEndpointsAsync(Uri[] silent, Uri[] responding, string id, string? authorization)
     {
         using CancellationTokenSource limit = new(context.Options.ConnectTimeout, context.Options.TimeProvider);

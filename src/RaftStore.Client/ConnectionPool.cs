@@ -5,7 +5,8 @@ namespace RaftStore.Client;
 /// <summary>One HTTP handler, and the number of watches and lock waits that use it.</summary>
 internal sealed class ConnectionPool : IDisposable
 {
-    /// <summary>A node refuses more than 448 long-running requests per connection, before the handler would open another. So stay below that.</summary>
+    /// <summary>The limit of long-running requests per pool. A node accepts at most 448 of them per connection, and the HTTP handler does not open a second
+    /// connection at that point. This limit must therefore stay below 448.</summary>
     private const int MaxLongRunning = 256;
 
     private int _longRunning;
@@ -24,7 +25,7 @@ internal sealed class ConnectionPool : IDisposable
             PooledConnectionIdleTimeout = TimeSpan.FromSeconds(60),
             EnableMultipleHttp2Connections = true,
 
-            // Behind a load balancer, only a ping shows that the node at the end of a shared connection is frozen.
+            // Behind a load balancer, HTTP/2 pings are the only way to detect that a shared connection leads to a frozen node.
             KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
             KeepAlivePingDelay = TimeSpan.FromSeconds(1),
             KeepAlivePingTimeout = TimeSpan.FromSeconds(2),

@@ -2,7 +2,8 @@ using System.Text.RegularExpressions;
 
 namespace RaftStore.Client;
 
-/// <summary>Parses connection strings; see <see cref="RaftStoreClientOptions.ApplyConnectionString"/>. No message shows text that may be a secret.</summary>
+/// <summary>Parses connection strings; see <see cref="RaftStoreClientOptions.ApplyConnectionString"/>. Error messages never include text that may be a
+/// secret.</summary>
 internal static partial class ConnectionString
 {
     private const int DefaultPort = 7400;

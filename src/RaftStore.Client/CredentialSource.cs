@@ -9,7 +9,7 @@ internal sealed class CredentialSource(RaftStoreClientOptions options)
 
     public bool CanRefresh => options.CredentialProvider is not null;
 
-    /// <summary>Returns the credentials. All callers share one fetch.</summary>
+    /// <summary>Returns the credentials. Concurrent callers share one call to the credential provider.</summary>
     /// <param name="refused">Credentials that a node has refused, and that must be fetched again; null for none.</param>
     public Task<RaftStoreCredentials?> GetAsync(Task<RaftStoreCredentials?>? refused = null)
     {

@@ -18,7 +18,7 @@ internal sealed class ElectionClient(IRaftStoreClient client) : IElectionClient
             }
             catch (RaftStoreException e) when (e.IsTransient || e.Code == RaftStoreErrorCode.FenceFailed)
             {
-                // The lock may be lost already. Release it, and campaign again.
+                // The lock may be lost already. Release the lock, and campaign again.
             }
             finally
             {

@@ -6,7 +6,7 @@ namespace RaftStore.Client;
 /// <remarks>Thread-safe.</remarks>
 internal sealed class EndpointSet(ClientContext context)
 {
-    /// <summary>How long a node is not a first choice after a request timed out there.</summary>
+    /// <summary>How long the client prefers other nodes after a request to a node times out.</summary>
     private static readonly TimeSpan AvoidanceTime = TimeSpan.FromSeconds(5);
 
     private readonly object _gate = new();
@@ -36,8 +36,8 @@ internal sealed class EndpointSet(ClientContext context)
 
     public bool HasHealthyNode { get; private set; } = true;
 
-    /// <summary>The node to try first: a nearby one for a read of keys, else the leader if known, else the last node that served a request. Stale reads take
-    /// turns.</summary>
+    /// <summary>Chooses the node to try first. A read of keys prefers a nearby node. The next choice is the leader or, if no leader is known, the last node
+    /// that served a request. Stale reads rotate among the nodes.</summary>
     public NodeEndpoint First(ApiRequest request)
     {
         if (Nearby.Take(request, request.Avoids) is { } nearby)
@@ -73,10 +73,11 @@ internal sealed class EndpointSet(ClientContext context)
     public bool IsUsable(NodeEndpoint node, ApiRequest request) =>
         HasHealthyNode ? node.IsHealthy || (node.IsReachable && !request.PrefersLeader) : node.IsVerified;
 
-    /// <summary>The position in <paramref name="nodes"/> of the best node for a retry: another nearby node, or else the leader. -1 if there is none.</summary>
+    /// <summary>Finds the best node for a retry: another nearby node, or else the leader. Returns that node's index in <paramref name="nodes"/>, or -1 if there
+    /// is none.</summary>
     public int IndexOfBest(NodeEndpoint[] nodes, ClientCall call) => Array.IndexOf(nodes, Nearby.Take(call.Request, call.Node) ?? _leader);
 
-    /// <summary>Closes a node's breaker, and remembers which leader it reported.</summary>
+    /// <summary>Closes a node's circuit breaker, and records which leader the node reported.</summary>
     public void Observe(NodeEndpoint node, ApiResponse response) =>
         Observe(node, response.Header("RaftStore-Node"), response.Header("RaftStore-Leader"), response.Number("RaftStore-Term") ?? 0);
 
@@ -114,11 +115,11 @@ internal sealed class EndpointSet(ClientContext context)
     /// <summary>Makes later requests start at this node while no leader is known.</summary>
     public void Served(NodeEndpoint node) => (_lastGood, node.AvoidedUntil) = (node, TimeSpan.Zero);
 
-    /// <summary>Makes later requests start elsewhere for a while, because the node may respond to probes but not to requests.</summary>
+    /// <summary>Makes later requests try other nodes first for a while. A node that timed out may still respond to probes, but not to requests.</summary>
     public void TimedOut(NodeEndpoint node) => node.AvoidedUntil = context.Now + AvoidanceTime;
 
     /// <summary>Opens a node's breaker.</summary>
-    /// <param name="reason">What the node did. In the log, the text follows the node's address.</param>
+    /// <param name="reason">What the node did. The log message puts this text after the node's address.</param>
     public void Failed(NodeEndpoint node, string reason)
     {
         lock (_gate)
@@ -137,7 +138,7 @@ internal sealed class EndpointSet(ClientContext context)
         Disturbed?.Invoke();
     }
 
-    /// <summary>Replaces the advertised addresses. The user's endpoints always stay.</summary>
+    /// <summary>Replaces the advertised addresses. The endpoints that the user configured are never removed.</summary>
     /// <returns>True if an address was added.</returns>
     public bool SetAdvertised(IReadOnlyCollection<Uri> addresses)
     {
@@ -172,7 +173,8 @@ internal sealed class EndpointSet(ClientContext context)
             node.IsHealthy = node.IsReachable && (leader is null || node.Report.Term == 0 || (node.Report.Leader is not null && node.Report.Term >= term));
         }
 
-        // A load balancer's endpoint takes the name of the last node that responded. So prefer advertised addresses, which are listed last.
+        // A load balancer's endpoint reports the name of whichever node responded last. Advertised addresses are more reliable, and are listed last, so search
+        // from the end.
         _leader = leader is null ? null : reachable.LastOrDefault(node => node.IsHealthy && node.Report.Name == leader);
         Nearby.Reassess(All);
         LeaderTerm = leader is null ? LeaderTerm : term;

@@ -11,10 +11,11 @@ internal sealed class FailedAttempts
     /// <summary>Whether an earlier attempt may have reached a node and has an unknown outcome.</summary>
     public bool MayHaveBeenReceived { get; private set; }
 
-    /// <summary>Whether no node of the cluster accepted a connection in this round.</summary>
+    /// <summary>True if no node of the cluster accepted a connection in the current round of attempts.</summary>
     public bool AllUnreachableThisRound { get; private set; } = true;
 
-    /// <summary>The longest Retry-After of a 429 in this round. On a 503 the header is ignored, because elections take less than a second.</summary>
+    /// <summary>The longest Retry-After delay of any 429 response in the current round of attempts. Retry-After is ignored on a 503, because elections take
+    /// less than a second.</summary>
     public TimeSpan? RetryAfterThisRound { get; private set; }
 
     /// <summary>The longest time that a node took to refuse the request; null before the first refusal.</summary>

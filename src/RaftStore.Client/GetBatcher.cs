@@ -1,7 +1,8 @@
 namespace RaftStore.Client;
 
-/// <summary>Combines concurrent linearizable gets. While a few are in flight, further gets queue up, and then share one read-only transaction. The transaction
-/// is sent after all its gets began, so they stay linearizable. No get waits for a timer. If a batch fails, its gets are retried separately.</summary>
+/// <summary>Combines concurrent linearizable gets. While a few requests are in flight, further gets are queued, and then sent as one read-only transaction. The
+/// gets stay linearizable, because the transaction is sent after all of them began. No get is delayed by a timer to fill a batch. If a batch fails, its gets
+/// are retried separately.</summary>
 /// <remarks>Thread-safe.</remarks>
 /// <param name="send">Sends one get, with a time limit.</param>
 internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Func<StoreBytes, TimeSpan, CancellationToken, Task<StoreEntry?>> send)
@@ -12,13 +13,14 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
     /// <summary>The server's limit of operations in a transaction.</summary>
     private const int MaxKeys = 128;
 
-    /// <summary>Longer keys and values gain nothing from sharing a request, and would delay the others.</summary>
+    /// <summary>The size limit of a key or value in a batch. Larger items gain nothing from batching, and would delay the other gets.</summary>
     private const int MaxItemBytes = 8 << 10;
 
-    /// <summary>The size limit of a batch's response. Above it, the batch fails, because separate gets read large values faster.</summary>
+    /// <summary>The size limit of a batch's response. A batch that exceeds this limit fails on purpose, because separate gets read large values
+    /// faster.</summary>
     private const int MaxResponseBytes = 2 * MaxKeys * MaxItemBytes;
 
-    /// <summary>How long gets are not combined after a long value or a failed batch.</summary>
+    /// <summary>How long batching is paused after a long value or a failed batch.</summary>
     private static readonly TimeSpan PauseTime = TimeSpan.FromSeconds(5);
 
     private readonly object _gate = new();
@@ -134,7 +136,7 @@ internal sealed class GetBatcher(ClientContext context, RequestRunner runner, Fu
         }
     }
 
-    /// <summary>A queued get. Its task returns true if the batch succeeded and set <see cref="Entry"/>.</summary>
+    /// <summary>A queued get. The task's result is true if the batch succeeded, in which case <see cref="Entry"/> is set.</summary>
     private sealed class Waiter(StoreBytes key, TimeSpan startedAt) : TaskCompletionSource<bool>(TaskCreationOptions.RunContinuationsAsynchronously)
     {
         public StoreBytes Key => key;

@@ -1,6 +1,6 @@
 namespace RaftStore.Client;
 
-/// <summary>Checks the caller's text before it goes into a header. A line break would otherwise add headers.</summary>
+/// <summary>Checks the caller's text before it goes into a header. An unchecked line break could inject extra headers.</summary>
 internal static class HeaderValueValidator
 {
     private const int MaxKeyLength = 64;

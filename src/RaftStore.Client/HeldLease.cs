@@ -1,11 +1,12 @@
 namespace RaftStore.Client;
 
-/// <summary>A lease that this process renews: a plain lease, or a claim on a lock. Local expiry applies only after <see cref="TryActivateAsync"/>. Until then,
-/// no caller relies on the lease, so only the server decides when it has ended.</summary>
+/// <summary>A lease that this process renews: a plain lease, or a claim on a lock. Local expiry applies only after <see cref="TryActivateAsync"/>. Before
+/// activation, no caller relies on the lease, so only the server decides when the lease ends.</summary>
 /// <remarks>Thread-safe. The TTL is counted from when a renewal was sent, because the server cannot have applied the renewal earlier.</remarks>
 internal sealed class HeldLease : ILeaseHandle, IAbandonableHandle
 {
-    /// <summary>The fraction of the TTL by which a lease is reported lost early. It covers clock drift, and gives the holder time to stop.</summary>
+    /// <summary>How long before its expiry a lease is reported lost, as a fraction of the TTL. This margin allows for clock drift, and gives the holder time to
+    /// stop.</summary>
     private const double Margin = 0.05;
 
     /// <summary>The remaining TTL that a lease needs to survive a failover: the longest election at default settings, plus finding the new leader.</summary>
@@ -57,7 +58,7 @@ internal sealed class HeldLease : ILeaseHandle, IAbandonableHandle
         }
     }
 
-    /// <summary>The time until the lease is lost. It is unlimited until the lease is active.</summary>
+    /// <summary>The time until the lease is lost. Before the lease is activated, this time is unlimited.</summary>
     public TimeSpan Remaining
     {
         get
@@ -69,7 +70,7 @@ internal sealed class HeldLease : ILeaseHandle, IAbandonableHandle
         }
     }
 
-    /// <summary>Prepares the lease for its holder. Renews it first if less than half of its TTL is left.</summary>
+    /// <summary>Prepares the lease for its holder. Renews the lease first if less than half of its TTL is left.</summary>
     /// <returns>False if the lease has ended.</returns>
     public async ValueTask<bool> TryActivateAsync(CancellationToken caller)
     {
@@ -92,7 +93,8 @@ internal sealed class HeldLease : ILeaseHandle, IAbandonableHandle
         }
     }
 
-    /// <summary>Stops renewing, and cancels <see cref="Lost"/> on a new thread. So callbacks run even if the thread pool is starved, and may block.</summary>
+    /// <summary>Stops renewing, and cancels <see cref="Lost"/> on a new thread. On their own thread, the callbacks can block, and they run even if the thread
+    /// pool is starved.</summary>
     public void Lose(string reason)
     {
         if (TryEnd(out bool wasActive))
@@ -163,7 +165,8 @@ internal sealed class HeldLease : ILeaseHandle, IAbandonableHandle
         }
     }
 
-    /// <summary>Sets the timer. A lease is renewed three times per TTL, and more often if an active lease would otherwise not survive an election.</summary>
+    /// <summary>Sets the timer. A lease is renewed three times per TTL. An active lease is renewed more often if that is needed to survive an
+    /// election.</summary>
     private void Schedule(TimeSpan atLeast)
     {
         lock (_gate)

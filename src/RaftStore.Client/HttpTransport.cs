@@ -9,7 +9,8 @@ namespace RaftStore.Client;
 /// <remarks>Thread-safe. Short requests use HTTP/1.1, which costs less CPU time. Watches, lock waits and renewals share HTTP/2 connections.</remarks>
 internal sealed class HttpTransport : IDisposable
 {
-    /// <summary>Above this limit, short requests wait for a connection. Renewals and probes use other pools, so they are not delayed.</summary>
+    /// <summary>Short requests wait for a connection if this many connections to the node are in use. Renewals and probes use other pools, so they are not
+    /// delayed.</summary>
     private const int MaxConnectionsPerNode = 256;
 
     private static readonly UriCreationOptions AsWritten = new() { DangerousDisablePathAndQueryCanonicalization = true };
@@ -30,7 +31,7 @@ internal sealed class HttpTransport : IDisposable
         _shared.Add(_control = new ConnectionPool(context.Options, int.MaxValue));
     }
 
-    /// <summary>The cluster id to send; null while unknown. Requests that target a specific node omit it.</summary>
+    /// <summary>The cluster id to send; null while unknown. Requests that target a specific node omit the cluster id.</summary>
     public string? ClusterId => _clusterId;
 
     /// <summary>Pins the client to a cluster, unless it is pinned already.</summary>
@@ -59,7 +60,7 @@ internal sealed class HttpTransport : IDisposable
             message = await (request.IsMultiplexed ? SendMultiplexedAsync(node, attempt)
                 : (request.IsBackground ? _control : _short).Http.SendAsync(Create(node, call, content), attempt.Token)).ConfigureAwait(false);
 
-            // The node is responding, so only the call's own timeout applies to the body.
+            // The node has begun to respond, so reading the body is limited by the call's timeout, not by the attempt's.
             attempt.Limit = call.Deadline;
             Stream body = await message.Content.ReadAsStreamAsync(attempt.Token).ConfigureAwait(false);
             if (request.Stream != StreamKind.None && message.StatusCode == HttpStatusCode.OK)
@@ -119,7 +120,8 @@ internal sealed class HttpTransport : IDisposable
         return bytes[..length];
     }
 
-    /// <summary>Tries HTTP/2 first. Without TLS the protocol cannot be negotiated, so this falls back to HTTP/1.1 if HTTP/2 fails on a new endpoint.</summary>
+    /// <summary>Tries HTTP/2 first. Without TLS, the protocol cannot be negotiated. If HTTP/2 fails on a new endpoint, this method retries with
+    /// HTTP/1.1.</summary>
     private async Task<HttpResponseMessage> SendMultiplexedAsync(NodeEndpoint node, CallAttempt attempt)
     {
         HttpMessageInvoker http = (attempt.Call.Request.IsLongRunning ? attempt.Pool = EnterPool() : _control).Http;
@@ -136,7 +138,7 @@ internal sealed class HttpTransport : IDisposable
             }
             catch (HttpRequestException e) when (node.SpeaksHttp2 != true && !AttemptResult.NeverConnected(e, isCancelled: false))
             {
-                // Try HTTP/1.1. If the real cause is a dead node, that fails too, and SpeaksHttp2 stays unchanged.
+                // Try HTTP/1.1. If the node is dead, HTTP/1.1 fails too, and SpeaksHttp2 stays unchanged.
             }
         }
 
@@ -194,10 +196,10 @@ internal sealed class HttpTransport : IDisposable
     }
 }
 
-/// <summary>The body of one write attempt. It tracks whether sending has started, because an unsent write is safe to retry.</summary>
-/// <remarks>This class relies on two behaviors of <see cref="SocketsHttpHandler"/> over HTTP/1.1, both covered by tests. First, the handler buffers the headers
-/// until the content is serialized, so nothing is sent while <see cref="Began"/> is false. Second, if a pooled connection is dead, the handler resends only
-/// requests without content. A DELETE is given empty content so that the handler never resends it.</remarks>
+/// <summary>The body of one write attempt. This class tracks whether sending has started, because an unsent write is safe to retry.</summary>
+/// <remarks>This class relies on two behaviors of <see cref="SocketsHttpHandler"/> over HTTP/1.1, both covered by tests. The handler buffers the headers until
+/// the content is serialized, so nothing is sent while <see cref="Began"/> is false. If a pooled connection is dead, the handler resends a request only if the
+/// request has no content. A DELETE is given empty content so that the handler never resends it.</remarks>
 internal sealed class SendTrackingContent(ReadOnlyMemory<byte> body) : HttpContent
 {
     private volatile bool _began;

@@ -6,7 +6,7 @@ public interface ILeaseClient
 {
     /// <summary>Creates a lease that the caller must renew.</summary>
     /// <param name="ttl">How long the lease lives after each renewal; at least a second.</param>
-    /// <param name="id">Its id; null to let the cluster choose one.</param>
+    /// <param name="id">The lease's id; null to let the cluster choose one.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <exception cref="RaftStoreException"><see cref="RaftStoreErrorCode.LeaseExists"/>: the id is in use.</exception>
     Task<LeaseStatus> GrantAsync(TimeSpan ttl, long? id = null, CancellationToken cancellationToken = default);
@@ -16,7 +16,7 @@ public interface ILeaseClient
     /// <param name="cancellationToken">Cancels the call, not the lease.</param>
     Task<ILeaseHandle> HoldAsync(TimeSpan ttl, CancellationToken cancellationToken = default);
 
-    /// <summary>Renews a lease once. The revisions of its keys do not change.</summary>
+    /// <summary>Renews a lease once. The revisions of the lease's keys do not change.</summary>
     /// <returns>Null if the lease does not exist or has ended.</returns>
     Task<LeaseStatus?> KeepAliveAsync(long id, CancellationToken cancellationToken = default);
 
@@ -24,11 +24,11 @@ public interface ILeaseClient
     /// <returns>Null if it does not exist.</returns>
     Task<LeaseStatus?> GetAsync(long id, bool withKeys = false, CancellationToken cancellationToken = default);
 
-    /// <summary>Reads all leases, in the order of their ids. This includes the leases of locks, client sessions and keys with a TTL.</summary>
+    /// <summary>Reads all leases, in the order of their ids. The list includes the leases of locks, client sessions and keys with a TTL.</summary>
     Task<IReadOnlyList<LeaseStatus>> ListAsync(CancellationToken cancellationToken = default);
 
     /// <summary>Ends a lease now, and deletes its keys in one revision.</summary>
-    /// <returns>How many keys it deleted; null if there is no such lease.</returns>
+    /// <returns>The number of deleted keys; null if there is no such lease.</returns>
     Task<long?> RevokeAsync(long id, CancellationToken cancellationToken = default);
 }
 

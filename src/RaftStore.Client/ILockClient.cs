@@ -1,7 +1,8 @@
 namespace RaftStore.Client;
 
 /// <summary>Acquires locks. Waiters are served in order. Locks are not reentrant: a second acquisition waits for the first, even in one process.</summary>
-/// <remarks>A name has 1 to 1,024 bytes of UTF-8 and no zero byte. A caller needs permission to write the key with the same name.</remarks>
+/// <remarks>A name has 1 to 1,024 bytes of UTF-8 and no zero byte. To acquire a lock, a caller needs write permission on the key that has the lock's
+/// name.</remarks>
 public interface ILockClient
 {
     /// <summary>Acquires a lock, and holds it until the result is disposed of. A call that is cancelled or times out leaves the lock's queue.</summary>
@@ -17,23 +18,23 @@ public interface ILockClient
 /// <summary>A lock that this process holds and renews. Disposing of the handle releases the lock. Disposal is idempotent, and never throws.</summary>
 public interface ILockHandle : IAsyncDisposable
 {
-    /// <summary>The fencing token. Send it with every write that the lock protects. Without it, this process could still write after a long pause, when
-    /// somebody else already holds the lock.</summary>
+    /// <summary>The fencing token. Send the token with every write that the lock protects. Without the token, this process could still write after a long
+    /// pause, when somebody else already holds the lock.</summary>
     Fence Fence { get; }
 
-    /// <summary>The id of the lock's lease. Keys written under it are deleted when the lock is released or expires.</summary>
+    /// <summary>The id of the lock's lease. Keys attached to this lease are deleted when the lock is released or expires.</summary>
     long Lease { get; }
 
-    /// <summary>Cancelled shortly before the lock would expire, or when the handle or the client is disposed of. In both cases, nobody else can have the lock
-    /// yet. If somebody revokes the lock's lease, the token is cancelled only at the next renewal.</summary>
+    /// <summary>Cancelled shortly before the lock would expire, or when the handle or the client is disposed of. The token is cancelled before anybody else can
+    /// get the lock, unless the lock's lease is revoked. After a revocation, the token is cancelled only at the next renewal.</summary>
     CancellationToken Lost { get; }
 }
 
 /// <summary>Options of a lock or an election.</summary>
 public sealed class LockOptions
 {
-    /// <summary>How long the lock outlives a dead holder; at least a second. The default is 10 seconds. With 3 seconds or more, a lock survives the election
-    /// of a new store leader at the server's default timeouts.</summary>
+    /// <summary>How long the lock outlives a dead holder; at least a second. The default is 10 seconds. With the server's default timeouts, a TTL of 3 seconds
+    /// or more lets the lock survive a failover of the cluster's leader.</summary>
     public TimeSpan Ttl { get; init; } = TimeSpan.FromSeconds(10);
 
     /// <summary>A label that operators see, such as a host name; at most 900 bytes of UTF-8. Two callers with the same label exclude each other.</summary>

@@ -4,7 +4,8 @@ namespace RaftStore.Client;
 /// <c>ListAsync</c> and <c>FollowAsync</c> on top of these members.</summary>
 /// <remarks>Thread-safe; create one client and share it. A call is retried on other nodes until <see cref="RaftStoreClientOptions.Timeout"/>, and a retried
 /// write takes effect once. A failed call throws <see cref="RaftStoreException"/>, <see cref="RaftStoreCanceledException"/> or
-/// <see cref="RaftStoreDisposedException"/>. Each says whether a write may have been applied. Disposing of the client releases its locks and leases.</remarks>
+/// <see cref="RaftStoreDisposedException"/>. Each of these exceptions says whether a write may have been applied. Disposing of the client releases its locks
+/// and leases.</remarks>
 public interface IRaftStoreClient : IAsyncDisposable, IDisposable
 {
     /// <summary>Raised when <see cref="State"/> changes. Handlers run on the thread pool, one event at a time. Their exceptions are logged.</summary>
@@ -46,14 +47,15 @@ public interface IRaftStoreClient : IAsyncDisposable, IDisposable
     /// <exception cref="RaftStoreException"><see cref="RaftStoreErrorCode.Compacted"/>: the revision was compacted before the listing ended.</exception>
     IAsyncEnumerable<ListPage> ListPagesAsync(KeyRange range, ListOptions? options = null, CancellationToken cancellationToken = default);
 
-    /// <summary>Counts the keys of a range. Only the revision and the consistency of the options apply.</summary>
+    /// <summary>Counts the keys of a range. All options except the revision and the consistency are ignored.</summary>
     Task<long> CountAsync(KeyRange range, ListOptions? options = null, CancellationToken cancellationToken = default);
 
     /// <summary>Returns every change to a range once and in order, until the caller stops. If a node fails, the watch continues on another node without
     /// missing a change. While no node responds, the watch waits (see <see cref="WatchOptions.MaxOutage"/>) and <see cref="StateChanged"/> is raised.</summary>
     /// <remarks>The watch begins when this method is called, not when it is enumerated: it reports every later write of this client. To be sure of seeing other
     /// clients' writes too, list the range and set <see cref="WatchOptions.FromRevision"/>, or use <c>FollowAsync</c>.</remarks>
-    /// <exception cref="RaftStoreException">The watch could not be started, or the next changes are <see cref="RaftStoreErrorCode.Compacted"/>.</exception>
+    /// <exception cref="RaftStoreException">The watch could not be started, or the next changes have been compacted
+    /// (<see cref="RaftStoreErrorCode.Compacted"/>).</exception>
     IAsyncEnumerable<WatchUpdate> WatchAsync(KeyRange range, WatchOptions? options = null, CancellationToken cancellationToken = default);
 
     /// <summary>Reads the store's current revision, confirmed by a majority. Needs valid credentials but no permission, so it suits a health check.</summary>
@@ -72,7 +74,7 @@ public enum RaftStoreConnectionState
     /// <summary>Nodes respond, but none knows a leader. Only stale reads succeed.</summary>
     NoLeader,
 
-    /// <summary>No node responds. The client keeps probing all of them.</summary>
+    /// <summary>No node responds. The client keeps probing all nodes.</summary>
     Disconnected,
 }
 

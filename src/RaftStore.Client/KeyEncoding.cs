@@ -4,8 +4,8 @@ using System.Text.Unicode;
 
 namespace RaftStore.Client;
 
-/// <summary>Writes keys into request targets. A key uses the plain form, <c>/v1/kv/a/b</c>, unless a proxy might alter that path. Every other key uses
-/// <c>key64</c>, which is base64url.</summary>
+/// <summary>Encodes keys for use in request URLs. A key uses the plain form, <c>/v1/kv/a/b</c>, unless a proxy might alter that path. A key that a proxy might
+/// alter is sent as base64url in the <c>key64</c> parameter.</summary>
 /// <remarks>Proxies may remove <c>.</c> and <c>..</c> segments, merge empty segments, reject or rewrite control characters and backslashes, and re-encode bytes
 /// that are not UTF-8.
 /// </remarks>
@@ -61,7 +61,7 @@ internal static class KeyEncoding
         return true;
     }
 
-    /// <summary>Allows the trailing slash that most prefixes have. It is safe in a query, because proxies normalize only paths.</summary>
+    /// <summary>Allows the trailing slash that most prefixes have. A trailing slash is safe in a query string, because proxies normalize only paths.</summary>
     private static bool IsPlainButForATrailingSlash(ReadOnlySpan<byte> bytes) =>
         bytes.Length > 1 && bytes[^1] == (byte)'/' && IsPlain(bytes[..^1]);
 

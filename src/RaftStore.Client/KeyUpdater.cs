@@ -2,12 +2,13 @@ using System.Runtime.CompilerServices;
 
 namespace RaftStore.Client;
 
-/// <summary>Runs the read-modify-write loops of one client. Updates of the same key are queued, so they conflict only with other clients. A conflict is
-/// retried without backoff, because backoff would favor the client that has just won.</summary>
+/// <summary>Runs the read-modify-write loops of one client. Updates of the same key are queued, so they conflict only with other clients. After a conflict, an
+/// update is retried at once, because a backoff would give the winning client a head start.</summary>
 /// <remarks>Thread-safe.</remarks>
 internal sealed class KeyUpdater
 {
-    /// <summary>The longest time that an update stays queued. Without a limit, an update would wait for all earlier updates to fail during an outage.</summary>
+    /// <summary>The longest time that an update stays queued. During an outage, an update would otherwise have to wait until all earlier updates had
+    /// failed.</summary>
     private static readonly TimeSpan MaxQueueTime = TimeSpan.FromSeconds(10);
 
     private static readonly ConditionalWeakTable<IRaftStoreClient, KeyUpdater> OfClient = [];

@@ -1,17 +1,18 @@
 namespace RaftStore.Client;
 
 /// <summary>Owns the leases and lock claims of one client, from the request that creates them to their release. A dedicated thread notifies the holder when a
-/// lease is lost. A timer would fire late if the thread pool is starved, which is also when renewals fail.</summary>
+/// lease is lost. A timer is not used, because a starved thread pool would delay both the renewals and the timer.</summary>
 /// <remarks>Thread-safe.</remarks>
 internal sealed class LeaseKeeper(ClientContext context, RequestRunner runner)
 {
-    /// <summary>How long disposal waits for a release. It is long enough for an election, and is measured on the system clock.</summary>
+    /// <summary>How long disposal waits for a release. The timeout is long enough for an election, and is measured on the system clock.</summary>
     public static readonly TimeSpan ReleaseTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>How long a cancelled call waits for its lease to be revoked, before that continues in the background.</summary>
     private static readonly TimeSpan AbandonTimeout = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>The thread's longest sleep. A newly activated lease has at least 450 ms left (45 % of the minimum TTL), so the thread wakes in time.</summary>
+    /// <summary>The thread's longest sleep. The thread always wakes before a new lease runs out, because a new lease has at least 450 ms left (45 % of the
+    /// minimum TTL).</summary>
     private static readonly TimeSpan MaxSleep = TimeSpan.FromMilliseconds(250);
 
     private readonly HashSet<HeldLease> _leases = [];
@@ -21,7 +22,7 @@ internal sealed class LeaseKeeper(ClientContext context, RequestRunner runner)
 
     /// <summary>Sends a request that creates a lease. The request is never cancelled, because its lease could then not be revoked.</summary>
     /// <param name="read">Reads the response. A lease id of 0 means that nothing was created.</param>
-    /// <returns>The lease, which is being renewed, and its fencing token if it has one.</returns>
+    /// <returns>The new lease and its fencing token, if any. The keeper is already renewing the lease.</returns>
     public async Task<(HeldLease? Lease, long Token)> CreateAsync(
         ApiRequest request, TimeSpan ttl, Func<ApiResponse, (long Id, long Token)> read, CancellationToken caller)
     {

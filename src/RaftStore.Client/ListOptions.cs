@@ -33,7 +33,7 @@ public sealed record ListResult(long Revision, IReadOnlyList<StoreEntry> Entries
 /// <summary>One page of a listing.</summary>
 public sealed class ListPage
 {
-    /// <summary>The revision of the listing. It is the same for all pages.</summary>
+    /// <summary>The revision of the listing. All pages have the same revision.</summary>
     public required long Revision { get; init; }
 
     /// <summary>The entries, in the requested order.</summary>

@@ -1,10 +1,11 @@
 namespace RaftStore.Client;
 
-/// <summary>Acquires a lock in two steps. First it creates a detached claim, which holds the lock or a place in the queue. The client renews the claim's lease,
-/// and revokes it to release the lock or leave the queue. Second, it waits for the lock with a read that any node can serve.</summary>
+/// <summary>Acquires a lock in two steps. The first step creates a detached claim: a lease that holds either the lock or a place in the lock's queue. The
+/// client renews the claim's lease, and revokes it to release the lock or leave the queue. The second step waits for the lock, using a read that any node can
+/// serve.</summary>
 internal sealed class LockClient(ClientContext context, RequestRunner runner, LeaseKeeper keeper) : ILockClient
 {
-    /// <summary>How long one request waits for the lock. This is below the idle timeouts of common proxies.</summary>
+    /// <summary>How long one request waits for the lock. The wait is shorter than the idle timeouts of common proxies.</summary>
     private static readonly TimeSpan PollTime = TimeSpan.FromSeconds(20);
 
     public async Task<ILockHandle?> TryAcquireAsync(string name, TimeSpan wait, LockOptions? options = null, CancellationToken cancellationToken = default)
@@ -22,7 +23,7 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
             {
                 (HeldLease? claim, long token) = await keeper.CreateAsync(request, options.Ttl, ReadClaim, cancellationToken).ConfigureAwait(false);
 
-                // The next claim needs a new owner, because the revocation of this claim may still be in progress.
+                // Use a new owner for the next claim, because the revocation of this claim may still be in progress.
                 request = null;
                 if (claim is not null && await HoldAsync(name, claim, token, Left(), cancellationToken).ConfigureAwait(false) is { } held)
                 {
@@ -34,7 +35,7 @@ internal sealed class LockClient(ClientContext context, RequestRunner runner, Le
                     return null;
                 }
 
-                // The claim expired during an outage, or the queue is full.
+                // Either the lock claim expired during an outage, or the lock's queue is full.
             }
             catch (RaftStoreException e) when (Outlasts(e) && Left() > TimeSpan.Zero)
             {

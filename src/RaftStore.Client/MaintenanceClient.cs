@@ -37,8 +37,8 @@ public sealed class MaintenanceClient
         return (await SendAsync(call with { UsesSession = true }, ApiJson.Default.CompactResponse, cancellationToken).ConfigureAwait(false)).Revision;
     }
 
-    /// <summary>Raises the revision above all revisions of another store, and drops all history. Call this method before migrating from the other store, so
-    /// that this cluster reports the other store's revisions as compacted.</summary>
+    /// <summary>Raises the revision above all revisions of another store, and drops all history. Call this method before migrating from the other store.
+    /// Clients that ask for one of the other store's revisions are then told that it is compacted.</summary>
     /// <param name="aboveRevision">The other store's last known revision; 0 if unknown.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>The store's new revision.</returns>
@@ -81,8 +81,8 @@ public sealed class MaintenanceClient
         return ClusterSettings.Read(await _runner.RunAsync(call with { UsesSession = true }, cancellationToken).ConfigureAwait(false));
     }
 
-    /// <summary>Lists the quotas of prefixes with their usage. Without the permission <c>settings</c> or <c>metrics</c>, the list has only the prefixes
-    /// that the caller may read or write whole.</summary>
+    /// <summary>Lists the quotas of prefixes with their usage. A caller without the <c>settings</c> or <c>metrics</c> permission sees a quota only if the
+    /// caller may read or write the entire prefix.</summary>
     public Task<PrefixQuotaList> QuotasAsync(ReadConsistency consistency = ReadConsistency.Linearizable, CancellationToken cancellationToken = default) =>
         SendAsync(Read("/v1/quotas", consistency), ApiJson.Default.PrefixQuotaList, cancellationToken);
 
@@ -93,7 +93,7 @@ public sealed class MaintenanceClient
     /// <param name="maxKeys">The limit on the number of keys; null for none.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>The quota with its usage, which may be above the new limits.</returns>
-    /// <exception cref="RaftStoreException">Status 400: there is no limit, or the prefix is too long. Status 409: the cluster has too many quotas. Status
+    /// <exception cref="RaftStoreException">Status 400: neither limit was given, or the prefix is too long. Status 409: the cluster has too many quotas. Status
     /// 503: an upgrade is not finalized.</exception>
     public Task<PrefixQuotaInfo> SetQuotaAsync(StoreBytes prefix, long? maxBytes, long? maxKeys = null, CancellationToken cancellationToken = default) =>
         SendAsync(

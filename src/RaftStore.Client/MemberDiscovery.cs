@@ -6,7 +6,8 @@ internal sealed class MemberDiscovery : IDisposable
 {
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(30);
 
-    /// <summary>The delay before a refresh after a failure or an election. Also the initial backoff while a member's address is unknown.</summary>
+    /// <summary>The delay before a refresh after a failure or an election. This delay is also the initial backoff while a member's address is
+    /// unknown.</summary>
     private static readonly TimeSpan SoonDelay = TimeSpan.FromMilliseconds(500);
 
     /// <summary>When the backoff reaches this value and the client's zone still has no member, the client logs one warning.</summary>
@@ -20,7 +21,7 @@ internal sealed class MemberDiscovery : IDisposable
     private TimeSpan _delay = SoonDelay;
     private bool _hasWarned;
 
-    /// <summary>When the next refresh begins; null before <see cref="StartAsync"/>. It is in the past while a refresh runs.</summary>
+    /// <summary>When the next refresh begins; null before <see cref="StartAsync"/>. While a refresh runs, this time is in the past.</summary>
     private TimeSpan? _dueAt;
 
     public MemberDiscovery(ClientContext context, RequestRunner runner)

@@ -12,13 +12,14 @@ public sealed class MembersClient
 
     internal MembersClient(RequestRunner runner) => _runner = runner;
 
-    /// <summary>Adds a member. It becomes a voter once it has caught up. Its process must be running, because the cluster probes the new node.</summary>
-    /// <param name="name">Its name.</param>
+    /// <summary>Adds a member. The new member becomes a voter once it has caught up. The new member's process must be running, because the cluster probes
+    /// it.</summary>
+    /// <param name="name">The new member's name.</param>
     /// <param name="peer">The host:port that other members dial.</param>
     /// <param name="client">The URL that clients use, if known.</param>
     /// <param name="promote">If false, the member remains a learner until <see cref="PromoteAsync"/> is called.</param>
     /// <param name="force">Adds the member even if no node, or the wrong node, responds at <paramref name="peer"/>.</param>
-    /// <param name="zone">Its zone, until the node reports its own <c>--zone</c>.</param>
+    /// <param name="zone">The new member's zone, until the node reports its own <c>--zone</c>.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     public Task<MemberChangeResponse> AddAsync(string name, string peer, string? client = null, bool promote = true, bool force = false,
         string? zone = null, CancellationToken cancellationToken = default)
@@ -29,7 +30,7 @@ public sealed class MembersClient
         => ChangeAsync(ApiRequest.Write(HttpMethod.Post, $"{Target(member)}/promote"), cancellationToken);
 
     /// <summary>Changes a member's addresses. An address that is null remains unchanged.</summary>
-    /// <param name="member">Its id or name.</param>
+    /// <param name="member">The member's id or name.</param>
     /// <param name="peer">The host:port that other members dial.</param>
     /// <param name="client">The URL that clients use.</param>
     /// <param name="force">Changes the addresses even if another node responds at <paramref name="peer"/>.</param>
@@ -40,8 +41,8 @@ public sealed class MembersClient
             ApiRequest.Write(HttpMethod.Patch, Target(member) + Forced(force)).WithJson(new(peer, client), ApiJson.Default.UpdateMemberRequest),
             cancellationToken);
 
-    /// <summary>Removes a member. Its process then exits by itself.</summary>
-    /// <param name="member">Its id or name.</param>
+    /// <summary>Removes a member. The removed member's process exits by itself.</summary>
+    /// <param name="member">The member's id or name.</param>
     /// <param name="force">Removes the member even if the remaining members may be left without a quorum.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     public Task<MemberChangeResponse> RemoveAsync(string member, bool force = false, CancellationToken cancellationToken = default)
@@ -61,8 +62,8 @@ public sealed class MembersClient
 
     /// <summary>Replaces a quarantined member's state with the leader's, and waits briefly for the repair to finish. The repair continues in the background;
     /// call again to see its progress.</summary>
-    /// <param name="member">Its id or name.</param>
-    /// <param name="trustState">True to accept the member's own state as correct, unless a majority disagrees.</param>
+    /// <param name="member">The member's id or name.</param>
+    /// <param name="trustState">True to keep the member's own state, unless a majority of the cluster disagrees with that state.</param>
     /// <param name="cancellationToken">Cancels the call, not the repair.</param>
     public async Task<RepairProgress> RepairAsync(string member, bool trustState = false, CancellationToken cancellationToken = default)
     {

@@ -1,7 +1,7 @@
 namespace RaftStore.Client;
 
 /// <summary>One address, and what the client knows about the node behind it. This state is only used for routing: a stale value may delay a request, but never
-/// causes a wrong response. So any thread may read these properties without a lock.</summary>
+/// causes a wrong response. Any thread may read these properties without a lock.</summary>
 /// <param name="isSeed">True if the user gave the address; false if a member advertised it.</param>
 internal sealed class NodeEndpoint(Uri address, bool isSeed)
 {
@@ -18,7 +18,7 @@ internal sealed class NodeEndpoint(Uri address, bool isSeed)
     /// <summary>False while the node's circuit breaker is open.</summary>
     public bool IsReachable { get; set; } = isSeed;
 
-    /// <summary>Whether the node is reachable, and not cut off from a leader that another node knows.</summary>
+    /// <summary>False if the node is unreachable, or has lost contact with the leader that another node reports.</summary>
     public bool IsHealthy { get; set; } = isSeed;
 
     public bool HasResponded { get; set; }
@@ -39,7 +39,7 @@ internal sealed class NodeEndpoint(Uri address, bool isSeed)
     /// <summary>When the last probe was sent; negative before the first.</summary>
     public TimeSpan ProbedAt { get; set; } = TimeSpan.FromTicks(-1);
 
-    /// <summary>How long the running probe has gone without any response from the node.</summary>
+    /// <summary>How long the current probe has been waiting without hearing from the node.</summary>
     public TimeSpan ProbeWaited { get; set; }
 
     /// <summary>How long the last successful probe took.</summary>

@@ -1,11 +1,12 @@
 namespace RaftStore.Client;
 
-/// <summary>Probes nodes with <c>GET /livez</c>, beside the callers' requests. The response shows that the node is alive, and names its term and leader. A
-/// probe without a response opens the node's circuit breaker, and a response closes it.</summary>
+/// <summary>Probes nodes with <c>GET /livez</c>, independently of the callers' requests. The response shows that the node is alive, and names its term and
+/// leader. A probe without a response opens the node's circuit breaker, and a response closes it.</summary>
 /// <remarks><see cref="Run"/> is called by one thread at a time.</remarks>
 internal sealed class NodeProber(ClientContext context, EndpointSet endpoints, HttpTransport transport, AttemptTimeoutMonitor monitor)
 {
-    /// <summary>A node counts as silent if its probe takes this much longer than twice its previous probe, while another node responds.</summary>
+    /// <summary>A node counts as silent if another node responds while this node's probe is overdue. A probe is overdue after this time plus twice the duration
+    /// of the previous probe.</summary>
     private static readonly TimeSpan SilenceTime = TimeSpan.FromMilliseconds(250);
 
     private static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(2);
@@ -13,7 +14,7 @@ internal sealed class NodeProber(ClientContext context, EndpointSet endpoints, H
     /// <summary>The time between probes while requests are stalled.</summary>
     private static readonly TimeSpan UrgentInterval = TimeSpan.FromMilliseconds(200);
 
-    /// <summary>How long to probe at every tick while no leader is known. It is long enough for an election.</summary>
+    /// <summary>While no leader is known, nodes are probed at every tick for up to this long. This period is long enough for an election.</summary>
     private static readonly TimeSpan ElectionTime = TimeSpan.FromSeconds(5);
 
     /// <summary>The time between probes of a node that has failed or serves a stream.</summary>
@@ -26,8 +27,8 @@ internal sealed class NodeProber(ClientContext context, EndpointSet endpoints, H
     private bool _wasStalled;
 
     /// <summary>Marks silent nodes, and starts the probes that are due.</summary>
-    /// <param name="isStalled">Whether a request is stalled, or something has just failed.</param>
-    /// <param name="streaming">The nodes that serve a stream. They are probed, because an idle stream does not reveal a failed node.</param>
+    /// <param name="isStalled">True if a request is stalled or a failure has just occurred.</param>
+    /// <param name="streaming">The nodes that serve a stream. These nodes are probed, because an idle stream does not reveal a failed node.</param>
     public ProbeUrgency Run(TimeSpan now, bool isStalled, HashSet<NodeEndpoint> streaming)
     {
         NodeEndpoint[] nodes = endpoints.All;
@@ -75,7 +76,7 @@ internal sealed class NodeProber(ClientContext context, EndpointSet endpoints, H
         ClientCall call = new(request, node.ProbedAt + ProbeTimeout, CancellationToken.None);
         AttemptResult result = await transport.SendAsync(node, monitor.Begin(call, node: null, call.Deadline)).ConfigureAwait(false);
 
-        // An advertised address may lead anywhere, so it must prove that it belongs to this cluster.
+        // Any server could be listening at an advertised address, so check that the response comes from this cluster.
         bool isOurs = result.Response is { } response && (response.ClusterId is { } id ? id == (transport.ClusterId ?? id) : node.IsVerified);
         if (isOurs && !result.Response!.IsFromFailedProxy)
         {

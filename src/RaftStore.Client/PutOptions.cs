@@ -13,7 +13,7 @@ public sealed class PutOptions
     /// to 64 visible ASCII characters. You need not set this for the client's automatic retries.</summary>
     public string? IdempotencyKey { get; init; }
 
-    /// <summary>The lock that must still be held when the write is applied; null for none. Otherwise the write fails with
+    /// <summary>The lock that must still be held when the write is applied; null for none. If the lock is no longer held, the write fails with
     /// <see cref="RaftStoreErrorCode.FenceFailed"/>.</summary>
     public Fence? Fence { get; init; }
 

@@ -11,14 +11,15 @@ public sealed class RaftStoreClient : IRaftStoreClient
     private readonly LeaseKeeper _keeper;
     private readonly Lazy<Task> _closing;
 
-    /// <summary>Creates a client from a connection string; see <see cref="RaftStoreClientOptions.Parse"/>. It connects at the first call.</summary>
+    /// <summary>Creates a client from a connection string; see <see cref="RaftStoreClientOptions.Parse"/>. The client does not connect until the first
+    /// call.</summary>
     /// <exception cref="ArgumentException">The connection string is invalid.</exception>
     public RaftStoreClient(string connectionString)
         : this(RaftStoreClientOptions.Parse(connectionString))
     {
     }
 
-    /// <summary>Creates a client. It connects at the first call.</summary>
+    /// <summary>Creates a client. The client does not connect until the first call.</summary>
     /// <exception cref="ArgumentException">An option is invalid.</exception>
     public RaftStoreClient(RaftStoreClientOptions options)
     {
@@ -196,7 +197,8 @@ public sealed class RaftStoreClient : IRaftStoreClient
     /// <inheritdoc/>
     public async Task<long> GetRevisionAsync(CancellationToken cancellationToken = default)
     {
-        // This is the cheapest linearizable read that needs no permission. It shares an HTTP/2 connection, because every new watch sends it.
+        // Listing one lease is the cheapest linearizable read that needs no permission. The request uses a shared HTTP/2 connection, because every new watch
+        // sends this request.
         ApiRequest request = ApiRequest.Read("/v1/leases?limit=1", "revision") with { IsMultiplexed = true };
         return (await _runner.RunAsync(request, cancellationToken).ConfigureAwait(false)).EnsureSuccess().Revision;
     }

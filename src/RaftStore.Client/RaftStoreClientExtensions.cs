@@ -3,7 +3,7 @@ using System.Text.Json.Serialization.Metadata;
 
 namespace RaftStore.Client;
 
-/// <summary>Conveniences for <see cref="IRaftStoreClient"/>. They use only the interface, so they work with a fake too.</summary>
+/// <summary>Conveniences for <see cref="IRaftStoreClient"/>. These methods use only the interface, so they also work with a fake client.</summary>
 public static class RaftStoreClientExtensions
 {
     /// <summary>Reads one key; null if it does not exist.</summary>
@@ -58,7 +58,8 @@ public static class RaftStoreClientExtensions
     /// <param name="client">The client.</param>
     /// <param name="key">The key.</param>
     /// <param name="type">The value's type.</param>
-    /// <param name="update">Gets the value, or <c>default</c> if the key does not exist. It may run several times, so it must have no side effects.</param>
+    /// <param name="update">Computes the new value from the current value, which is <c>default</c> if the key does not exist. The function may run several
+    /// times, so it must have no side effects.</param>
     /// <param name="cancellationToken">Cancels the call.</param>
     /// <returns>The entry that was written.</returns>
     public static Task<Entry<T>> UpdateAsync<T>(

@@ -12,13 +12,14 @@ public sealed class RaftStoreClientOptions
     /// <summary>The client addresses of one or more nodes, <c>http://host:port</c> or <c>https://host:port</c>. Any node can serve any request.</summary>
     public IList<Uri> Endpoints { get; set; } = [];
 
-    /// <summary>Whether to also use the addresses that the members advertise; true by default. An address is used only after a node of this cluster has
-    /// responded there, with the scheme of <see cref="Endpoints"/>. Set this to false to send everything through a load balancer.</summary>
+    /// <summary>Whether to also use the addresses that the members advertise; true by default. An advertised address is used only after a node of this cluster
+    /// has responded there. The address must have the same URL scheme as <see cref="Endpoints"/>. Set this option to false to send everything through a load
+    /// balancer.</summary>
     public bool DiscoverMembers { get; set; } = true;
 
-    /// <summary>The zone that this program runs in, as in the nodes' <c>--zone</c>; null for none. Gets, lists, counts and watches then go to the read replicas
-    /// of that zone, or else to its voters. Other zones are used only if none of these nodes is healthy. Consistency is unchanged, and writes go to the
-    /// leader.</summary>
+    /// <summary>The zone that this program runs in, as in the nodes' <c>--zone</c>; null for none. If a zone is set, reads of keys (get, list, count and watch)
+    /// go to the zone's read replicas, or else to the zone's voters. Other zones are used only if this zone has no healthy read replica or voter. Setting a
+    /// zone does not affect consistency, and writes still go to the leader.</summary>
     public string? Zone { get; set; }
 
     /// <summary>The user's name; null without a password.</summary>
@@ -45,17 +46,17 @@ public sealed class RaftStoreClientOptions
     /// <summary>Complete TLS options, instead of the three files.</summary>
     public SslClientAuthenticationOptions? Tls { get; set; }
 
-    /// <summary>The id of the cluster to talk to, as <c>kvctl status</c> shows it. If null, all responding endpoints must belong to one cluster, and the
-    /// client stays with that cluster.</summary>
+    /// <summary>The id of the cluster to talk to, as <c>kvctl status</c> shows it. If null, all responding endpoints must belong to one cluster, and the client
+    /// never switches to another cluster.</summary>
     public string? ClusterId { get; set; }
 
-    /// <summary>True if some endpoints may not be nodes of the cluster. If false, requests fail while at least half of the endpoints are both unreachable and
-    /// missing from the member list. This check guards against using the wrong cluster.</summary>
+    /// <summary>True if some endpoints may not be nodes of the cluster. If false, the client checks whether each unreachable endpoint is in the member list.
+    /// Requests fail while at least half of all endpoints fail that check. This check guards against using the wrong cluster.</summary>
     public bool EndpointsAreGuesses { get; set; }
 
     /// <summary>Whether writes are numbered in a server session, so that the client can repeat them and each takes effect once; true by default. If false,
-    /// a write that gets no response is not repeated, and fails with <see cref="WriteOutcome.Unknown"/>. If the store is too full to open a session, only the
-    /// first 256 writes can be repeated.</summary>
+    /// a write that gets no response is not repeated, and fails with <see cref="WriteOutcome.Unknown"/>. If the store is too full to open a session, the client
+    /// can safely retry only its first 256 writes.</summary>
     public bool ExactlyOnce { get; set; } = true;
 
     /// <summary>Whether watches, lock waits and renewals share HTTP/2 connections; true by default. The client falls back to HTTP/1.1 for a proxy that
@@ -68,14 +69,15 @@ public sealed class RaftStoreClientOptions
     /// <summary>How long one call may take, retries included. The default of 10 s is twice the server's own request timeout.</summary>
     public TimeSpan Timeout { get; set; } = TimeSpan.FromSeconds(10);
 
-    /// <summary>How long a repeatable request waits for one node before it tries the next; 2 s by default, doubled each time. The client leaves a frozen or
-    /// isolated node much sooner than this.</summary>
+    /// <summary>How long a repeatable request waits for one node before it tries the next node. The default is 2 s, and the wait doubles after each timeout. If
+    /// a node is frozen or isolated, the client switches nodes long before this timeout.</summary>
     public TimeSpan AttemptTimeout { get; set; } = TimeSpan.FromSeconds(2);
 
     /// <summary>How long connecting to one node may take; 1 s by default.</summary>
     public TimeSpan ConnectTimeout { get; set; } = TimeSpan.FromSeconds(1);
 
-    /// <summary>The first backoff after all endpoints have failed once; 40 ms by default. It doubles up to 8 times this value, with jitter.</summary>
+    /// <summary>The first backoff after all endpoints have failed once; 40 ms by default. The backoff has jitter, and doubles until it is 8 times this
+    /// value.</summary>
     public TimeSpan RetryDelay { get; set; } = TimeSpan.FromMilliseconds(40);
 
     /// <summary>Fails a call early if all endpoints refuse the connection this many times in a row, as a command-line tool should. Null, the default, keeps
@@ -85,8 +87,8 @@ public sealed class RaftStoreClientOptions
     /// <summary>The largest accepted response, in bytes. The default of 32 MiB is enough for the largest possible value.</summary>
     public int MaxResponseBytes { get; set; } = 32 * 1024 * 1024;
 
-    /// <summary>Adjusts, wraps or replaces an HTTP handler. It is called once for each of the client's connection pools, and the client disposes of the
-    /// result. Do not add retries: the client has its own.</summary>
+    /// <summary>Adjusts, wraps or replaces an HTTP handler. The function is called once for each of the client's connection pools, and the client disposes of
+    /// the result. Do not add retries: the client has its own.</summary>
     public Func<SocketsHttpHandler, HttpMessageHandler>? ConfigureHandler { get; set; }
 
     /// <summary>The clock for timeouts, backoff, probes and leases.</summary>
@@ -106,10 +108,11 @@ public sealed class RaftStoreClientOptions
     }
 
     /// <summary>Sets the options that a connection string names, and leaves the others unchanged.</summary>
-    /// <remarks>The string has <c>Name=value</c> parts, separated by semicolons. Names ignore case: Endpoints, User, Password, Token, Tls, CaFile,
+    /// <remarks>The string has <c>Name=value</c> parts, separated by semicolons. The names are case-insensitive: Endpoints, User, Password, Token, Tls, CaFile,
     /// CertificateFile, KeyFile, ClusterId, Zone, DiscoverMembers, ExactlyOnce, UseHttp2, Timeout, AttemptTimeout and ConnectTimeout. <c>Endpoints=</c> is
     /// optional in the first part. An endpoint without a scheme uses port 7400 by default, and https if there is a TLS file or <c>Tls=true</c>. Times look
-    /// like <c>500ms</c> or <c>10s</c>. Put a value with a semicolon in quotes, and double any such quote within it.</remarks>
+    /// like <c>500ms</c> or <c>10s</c>. If a value contains a semicolon, enclose the value in quotes. Inside a quoted value, write the quote character
+    /// twice.</remarks>
     /// <exception cref="ArgumentException">The string is malformed. The message names the faulty part, and never shows a secret.</exception>
     public void ApplyConnectionString(string connectionString) => ConnectionString.Apply(connectionString, this);
 

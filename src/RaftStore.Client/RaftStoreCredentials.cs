@@ -15,7 +15,7 @@ public sealed class RaftStoreCredentials
     public static RaftStoreCredentials FromToken(string token) => HeaderValueValidator.IsVisibleAscii(token)
         ? new($"Bearer {token}") : throw new ArgumentException("Token must consist of visible ASCII characters, without spaces or line breaks.");
 
-    /// <summary>A user's name and password. They are sent with every request, so they never expire.</summary>
+    /// <summary>A user's name and password. The name and password are sent with every request, so there is no login that could expire.</summary>
     /// <exception cref="ArgumentException">The name is empty or has a colon.</exception>
     public static RaftStoreCredentials FromPassword(string user, string password) => !string.IsNullOrEmpty(user) && !user.Contains(':')
         ? new($"Basic {Convert.ToBase64String(Encoding.UTF8.GetBytes($"{user}:{password}"))}")

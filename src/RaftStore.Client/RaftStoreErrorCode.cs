@@ -21,10 +21,10 @@ public enum RaftStoreErrorCode
     /// <summary>The client exceeds a rate limit.</summary>
     RateLimited,
 
-    /// <summary>A node had an internal error. Its log has the details.</summary>
+    /// <summary>A node had an internal error. The node's log has the details.</summary>
     Internal,
 
-    /// <summary>The response is not one of a RaftStore node.</summary>
+    /// <summary>The response does not look like a RaftStore response.</summary>
     InvalidResponse,
 
     /// <summary>The server refused the request as malformed, for example a TTL under a second.</summary>

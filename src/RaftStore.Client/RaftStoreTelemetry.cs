@@ -27,7 +27,7 @@ public static class RaftStoreTelemetry
     internal static Counter<long> LeasesLost { get; } =
         Meter.CreateCounter<long>("raftstore.client.leases.lost", "{lease}", "Locks and leases that ended before they were released.");
 
-    /// <summary>Whether tracing is enabled. If so, gets are not batched, so that each get has a span in its caller's trace.</summary>
+    /// <summary>Whether tracing is enabled. With tracing, gets are not batched, so that each get has its own span in its caller's trace.</summary>
     internal static bool IsTraced => Source.HasListeners();
 
     /// <summary>Starts a span; null without a listener. The client's own requests, such as renewals, are not traced.</summary>

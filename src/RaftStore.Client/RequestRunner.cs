@@ -157,7 +157,8 @@ internal sealed class RequestRunner : IAsyncDisposable
         : !(response.Status is 408 or 429 or (>= 500 and not 507) || response.IsOfAnotherCluster
             || (response.Status == 507 && call.Outcome == WriteOutcome.Unknown)));
 
-    /// <summary>Whether to retry with new credentials or a new session. Both defeat deduplication, so a write must be idempotent or not applied.</summary>
+    /// <summary>Whether to retry with new credentials or a new session. The server cannot deduplicate such a retry, so a write is retried only if it is
+    /// idempotent or is known not to have been applied.</summary>
     private bool MayRenew(ClientCall call, ApiResponse response, RetrySchedule? retries) => response.Code switch
     {
         RaftStoreErrorCode.Unauthenticated => _credentials.CanRefresh && !call.Request.IsAnonymous && retries?.HasRefreshedCredentials != true
@@ -174,7 +175,8 @@ internal sealed class RequestRunner : IAsyncDisposable
         }
     }
 
-    /// <summary>The task that a write must await before its first attempt. A login skips it, because that task may itself be waiting for credentials.</summary>
+    /// <summary>The task that a write must await before its first attempt. A login does not wait, because the task may itself be waiting for
+    /// credentials.</summary>
     private Task BarrierOf(ClientCall call) => call is { Attempts: 0, Request: { IsWrite: true, IsAnonymous: false } } ? _writeBarrier : Task.CompletedTask;
 
     private bool NeedsKey(ClientCall call) => call is { IdempotencyKey: null, Request: { IsWrite: true, UsesSession: true } } && _context.Options.ExactlyOnce;
@@ -248,7 +250,7 @@ internal sealed class RequestRunner : IAsyncDisposable
 
     private async Task StartDiscoveryAsync(ClientCall call, CancellationToken cancellationToken)
     {
-        // A login must not start discovery: discovery needs credentials, and the credential provider may be waiting for this login.
+        // A login must not start discovery, or the two could deadlock: discovery needs credentials, which may depend on this login.
         if (!_hasStartedDiscovery && !call.Request.IsAnonymous)
         {
             _hasStartedDiscovery = true;
@@ -271,12 +273,12 @@ internal sealed class RequestRunner : IAsyncDisposable
             }
             catch (RaftStoreException e) when (isShared && e.IsTransient && call.Deadline - _context.Now > _context.Options.Timeout / 8)
             {
-                // Another call's request for a session failed. It began earlier, so this call still has time to try again.
+                // Another call's request for a session failed. The other call began earlier, so this call still has time to try again.
             }
         }
     }
 
-    /// <summary>When an attempt times out.</summary>
+    /// <summary>Returns the deadline of an attempt.</summary>
     private TimeSpan LimitOf(ClientCall call, RetrySchedule? retries)
     {
         ApiRequest request = call.Request;
@@ -285,7 +287,8 @@ internal sealed class RequestRunner : IAsyncDisposable
         return call.MustNotRepeat ? call.Deadline : ClientContext.Min(_context.Now + patience, call.Deadline);
     }
 
-    /// <summary>Updates the node's circuit breaker. This also happens if the caller has cancelled, so that short deadlines cannot prevent a failover.</summary>
+    /// <summary>Updates the node's circuit breaker. Cancelled calls also update the breaker, so that callers with short deadlines still trigger a
+    /// failover.</summary>
     private void Observe(CallAttempt attempt, AttemptResult result)
     {
         if (attempt.Node is not { } node || _monitor.HasEnded(attempt.Call))

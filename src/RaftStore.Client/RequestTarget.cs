@@ -7,10 +7,10 @@ internal sealed class RequestTarget
 
     private RequestTarget(string path) => _text = path;
 
-    /// <summary>The target of one key.</summary>
+    /// <summary>The request target for one key.</summary>
     public static RequestTarget Of(ReadOnlySpan<byte> key) => new(KeyEncoding.Target(key));
 
-    /// <summary>The target of a range of keys.</summary>
+    /// <summary>The request target for a range of keys.</summary>
     public static RequestTarget Of(KeyRange range)
     {
         var target = new RequestTarget("/v1/kv");
@@ -18,10 +18,10 @@ internal sealed class RequestTarget
         return target;
     }
 
-    /// <summary>The target of a prefix's quota.</summary>
+    /// <summary>The request target for a prefix's quota.</summary>
     public static RequestTarget OfQuota(ReadOnlySpan<byte> prefix) => new RequestTarget("/v1/quotas").AddBytes("prefix", prefix);
 
-    /// <summary>The target of a watch.</summary>
+    /// <summary>The request target for a watch.</summary>
     public static RequestTarget OfWatch(KeyRange range, WatchOptions options)
     {
         RequestTarget target = new RequestTarget("/v1/watch")
@@ -49,14 +49,14 @@ internal sealed class RequestTarget
     /// <summary>Adds <c>name=true</c> if <paramref name="isWanted"/>.</summary>
     public RequestTarget AddFlag(string name, bool isWanted) => isWanted ? Add(name, "true") : this;
 
-    /// <summary>Adds bytes as <c>name</c>, or as <c>name64</c> if a proxy could change them.</summary>
+    /// <summary>Adds a query parameter. If a proxy could alter the bytes, they are encoded as base64url and the name gets the suffix <c>64</c>.</summary>
     public RequestTarget AddBytes(string name, ReadOnlySpan<byte> bytes)
     {
         (string suffix, string value) = KeyEncoding.QueryValue(bytes);
         return Add(name + suffix, value);
     }
 
-    /// <summary>Adds the options of a put, except those that are headers.</summary>
+    /// <summary>Adds the options of a put, except the options that are sent as headers.</summary>
     public RequestTarget Add(PutOptions options)
     {
         AddFlag("prev", options.WithPrevious);

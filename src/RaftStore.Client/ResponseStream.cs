@@ -23,7 +23,7 @@ internal sealed class ResponseStream(ClientContext context, CallAttempt attempt,
         set => throw new NotSupportedException();
     }
 
-    /// <summary>Reads from the body. The attempt's token is linked to the caller's token, so <paramref name="cancellationToken"/> is not used.</summary>
+    /// <summary>Reads from the body. <paramref name="cancellationToken"/> is ignored, because the caller's token already cancels the whole attempt.</summary>
     /// <exception cref="IOException">The stream is broken or cancelled.</exception>
     public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
     {

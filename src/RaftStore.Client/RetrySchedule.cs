@@ -71,8 +71,8 @@ internal sealed class RetrySchedule(ClientContext context, EndpointSet endpoints
         return null;
     }
 
-    /// <summary>Whether there is time to retry a refused write. A node without a leader waits for a while before it refuses a write. A retry that times out
-    /// during that wait would turn a definite "not applied" into "unknown".</summary>
+    /// <summary>Whether there is time to retry a refused write. A node without a leader waits for a while before it refuses a write. If the retry timed out
+    /// before that refusal, the write's outcome would change from "not applied" to "unknown".</summary>
     private bool IsTimeFor(TimeSpan? slowestRefusal, TimeSpan left) =>
         slowestRefusal is not { } slowest || left > (slowest * 1.25) + (context.Options.Timeout / 8);
 }

@@ -3,7 +3,8 @@ using System.Text.Json.Serialization;
 
 namespace RaftStore.Client;
 
-/// <summary>A key or a value. Strings (as UTF-8), byte arrays and <see cref="ReadOnlyMemory{T}"/> convert to it implicitly. Compares in byte order.</summary>
+/// <summary>A key or a value. Strings (as UTF-8), byte arrays and <see cref="ReadOnlyMemory{T}"/> convert implicitly to this type. Compares in byte
+/// order.</summary>
 /// <remarks>Bytes are not copied, so do not change them during a call.</remarks>
 public readonly struct StoreBytes(ReadOnlyMemory<byte> bytes) : IEquatable<StoreBytes>, IComparable<StoreBytes>
 {

@@ -64,7 +64,7 @@ public sealed class TxnBuilder
     /// <summary>Requires that the key exists.</summary>
     public TxnBuilder IfExists(StoreBytes key) => If(KeyRange.Only(key), "exists", TxnOperator.Equal, true, ApiJson.Default.Boolean);
 
-    /// <summary>Requires that the key was last changed by <paramref name="modRevision"/>; 0 means that it does not exist.</summary>
+    /// <summary>Requires that the key's mod revision is <paramref name="modRevision"/>; pass 0 to require that the key does not exist.</summary>
     public TxnBuilder IfRevision(StoreBytes key, long modRevision) => If(KeyRange.Only(key), TxnField.ModRevision, TxnOperator.Equal, modRevision);
 
     /// <summary>Compares the key's value, in byte order. For a missing key, the condition fails with every operator.</summary>
@@ -78,7 +78,7 @@ public sealed class TxnBuilder
     /// <summary>Compares a numeric field of the key, such as its version. For a missing key, all fields are 0.</summary>
     public TxnBuilder If(StoreBytes key, TxnField field, TxnOperator how, long number) => If(KeyRange.Only(key), field, how, number);
 
-    /// <summary>Compares a numeric field of every key in a range. If the range has no keys, the field is taken to be 0.</summary>
+    /// <summary>Compares a numeric field of every key in a range. If the range has no keys, the comparison uses 0 as the field's value.</summary>
     public TxnBuilder If(KeyRange range, TxnField field, TxnOperator how, long number) => If(range, Fields[(int)field], how, number, ApiJson.Default.Int64);
 
     /// <summary>Begins the branch that runs if a condition does not hold.</summary>
@@ -118,7 +118,7 @@ public sealed class TxnBuilder
     /// <summary>Reads a range, or its first <paramref name="limit"/> keys. The read sees the writes of earlier operations.</summary>
     public TxnBuilder Get(KeyRange range, int? limit = null) => Add(new(Get: range.ApplyTo(new GetOperation(limit))), writes: false);
 
-    /// <summary>Runs a nested transaction. A fence or an idempotency key set on it applies to the outermost transaction.</summary>
+    /// <summary>Runs a nested transaction. A fence or an idempotency key set on the nested transaction applies to the outermost transaction.</summary>
     public TxnBuilder Nested(Action<TxnBuilder> build)
     {
         ArgumentNullException.ThrowIfNull(build);
@@ -133,7 +133,7 @@ public sealed class TxnBuilder
     public Task<TxnResult> CommitAsync(CancellationToken cancellationToken = default) => _outermost == this
         ? _client.CommitAsync(this, cancellationToken) : throw new InvalidOperationException("Commit the outermost transaction, not a nested one.");
 
-    /// <summary>The conditions and operations in the form of the HTTP API. A fake client can inspect them.</summary>
+    /// <summary>The conditions and operations in the form of the HTTP API. A fake client in a test can inspect the result.</summary>
     public TransactionRequest ToRequest() => new(_conditions, _success, _failure);
 
     private TxnBuilder If<T>(KeyRange range, string target, TxnOperator how, T value, JsonTypeInfo<T> type)

@@ -1,6 +1,6 @@
 namespace RaftStore.Client;
 
-/// <summary>A condition on a key. It is checked at the moment when the write is applied.</summary>
+/// <summary>A condition on a key. The condition is checked when the write is applied.</summary>
 public readonly record struct WriteCondition
 {
     private enum ConditionKind
@@ -29,7 +29,7 @@ public readonly record struct WriteCondition
     /// <summary>The key does not exist.</summary>
     public static WriteCondition IfAbsent => new(ConditionKind.Absent);
 
-    /// <summary>The key was last changed by <paramref name="modRevision"/>; 0 means that it does not exist.</summary>
+    /// <summary>Requires that the key's mod revision is <paramref name="modRevision"/>; pass 0 to require that the key does not exist.</summary>
     /// <exception cref="ArgumentOutOfRangeException">The revision is negative.</exception>
     public static WriteCondition IfRevision(long modRevision)
     {

@@ -1,11 +1,13 @@
 namespace RaftStore.Client;
 
 /// <summary>A server session: numbers the writes, and tracks which results the server may forget (thesis §6.3).</summary>
-/// <remarks>Thread-safe. A write can be acknowledged once its call has ended, even with an error. So a stuck write delays acknowledgements by at most one
-/// timeout. If an acknowledged write reaches the server late, the server refuses it.</remarks>
+/// <remarks>Thread-safe. The client acknowledges a write to let the server forget the write's result. A write can be acknowledged as soon as its call has
+/// ended, even if the call failed. A stuck write therefore delays acknowledgements by at most one timeout. The server refuses a delayed write that the client
+/// has already acknowledged.</remarks>
 internal sealed class WriteSession(long id)
 {
-    /// <summary>Maximum writes per acknowledgement. The server frees only this many results at once, and would keep the rest for 10 minutes.</summary>
+    /// <summary>Maximum writes per acknowledgement. The server frees at most this many results per acknowledgement, and keeps any further results for 10
+    /// minutes.</summary>
     private const int MaxAckStep = 1000;
 
     /// <summary>Under load, writes are acknowledged in batches of this size, because every acknowledgement changes the replicated state.</summary>

@@ -11,12 +11,13 @@ internal sealed class WriteSessionProvider(ClientContext context, RequestRunner 
     /// <summary>How long disposal waits for the session to end. A session that is left behind only costs a little memory, until it expires.</summary>
     private static readonly TimeSpan CloseTimeout = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>A session expires after 10 minutes without a write. The client replaces it earlier, because a write whose response is lost cannot be retried
-    /// once its session has expired.</summary>
+    /// <summary>A session expires after 10 minutes without a write. The client replaces an idle session before it expires, because a write cannot be retried in
+    /// an expired session.</summary>
     private static readonly TimeSpan MaxIdleTime = TimeSpan.FromMinutes(9);
 
-    /// <summary>How many writes get a random idempotency key while sessions are refused. Each result uses quota for 10 minutes. Without a limit, these results
-    /// would fill the space that deletions free, and exhaust the server's capacity for idempotency keys.</summary>
+    /// <summary>How many writes get a random idempotency key while sessions are refused. The server stores each write's result for 10 minutes, and the result
+    /// counts towards the quota. Without a limit, stored results would use up any space freed by deletions. The server would also run out of room for
+    /// idempotency keys.</summary>
     private const int MaxSpareKeys = 256;
 
     private readonly object _gate = new();
@@ -29,7 +30,7 @@ internal sealed class WriteSessionProvider(ClientContext context, RequestRunner 
     public WriteSession? Current => _current is { } session && context.Now - session.RenewedAt < MaxIdleTime ? session : null;
 
     /// <summary>Returns the session. All callers share one request.</summary>
-    /// <param name="isShared">True if this call joined an earlier caller's request. That request may time out before this caller's deadline.</param>
+    /// <param name="isShared">True if this call joined an earlier caller's request. A shared request may time out before this caller's deadline.</param>
     /// <returns>Null if the store is full, or the account has too many leases.</returns>
     public Task<WriteSession?> OpenAsync(out bool isShared)
     {
@@ -40,7 +41,8 @@ internal sealed class WriteSessionProvider(ClientContext context, RequestRunner 
         }
     }
 
-    /// <summary>Returns a random idempotency key for a write without a session; null after the limit. A write without a key is not repeated.</summary>
+    /// <summary>Returns a random idempotency key for a write without a session; null once the spare keys are used up. A write without an idempotency key is not
+    /// retried.</summary>
     public string? TakeSpareKey() => Interlocked.Increment(ref _spareKeys) <= MaxSpareKeys ? Guid.NewGuid().ToString("N") : null;
 
     /// <summary>Stops using a session that the server has refused.</summary>

@@ -1,11 +1,12 @@
 namespace RaftStore.Client;
 
-/// <summary>Chooses the nodes for reads of keys: the read replicas of the client's zone, then the voters of that zone. For a client without a zone, this
-/// applies only to watches, which go to read replicas that have no zone.</summary>
+/// <summary>Chooses the nodes for reads of keys: the read replicas of the client's zone, then the voters of that zone. If the client has no zone, the selector
+/// routes only watches, and sends them to read replicas that have no zone.</summary>
 /// <remarks><see cref="SetMembers"/> and <see cref="Reassess"/> are called by one thread at a time; the other methods are thread-safe.</remarks>
 internal sealed class ZoneAwareNodeSelector(ClientContext context)
 {
-    /// <summary>How long a watch and the set of nearby nodes must be stable before the watch moves. This limits moves to a flapping node.</summary>
+    /// <summary>A watch moves to a nearer node only if the watch has run this long, and the nearby nodes have not changed in that time. The delay keeps watches
+    /// from repeatedly moving to a flapping node.</summary>
     private static readonly TimeSpan ReturnDelay = TimeSpan.FromSeconds(5);
 
     private ClusterMember[] _members = [];
@@ -33,7 +34,8 @@ internal sealed class ZoneAwareNodeSelector(ClientContext context)
             (_changedAt, _replicas, _voters) = (context.Now, replicas, voters);
         }
 
-        // A load balancer's endpoint takes the name of the last node that responded. So prefer advertised addresses, which are listed last.
+        // A load balancer's endpoint has the name of whichever node responded last. Search from the end of the list, to prefer the members' advertised
+        // addresses.
         NodeEndpoint[] Find(Func<ClusterMember, bool> isWanted) =>
             [.. _members.Where(isWanted).Select(member => all.LastOrDefault(node => node.IsHealthy && node.Report.Name == member.Name)).OfType<NodeEndpoint>()];
     }

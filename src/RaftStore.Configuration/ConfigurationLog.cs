@@ -2,7 +2,7 @@ using Microsoft.Extensions.Logging;
 
 namespace RaftStore.Configuration;
 
-/// <summary>The log messages of the configuration source. They contain keys, but never values.</summary>
+/// <summary>The log messages of the configuration source. The messages contain keys, but never values.</summary>
 internal static partial class ConfigurationLog
 {
     [LoggerMessage(200, LogLevel.Debug, "Loaded revision {Revision} of the configuration '{Prefix}'.")]

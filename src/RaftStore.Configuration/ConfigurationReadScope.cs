@@ -4,7 +4,8 @@ namespace RaftStore.Configuration;
 
 /// <summary>Pins each provider's values for the current thread, from the first read until the scope ends. The configuration binder reads one key at a time, so
 /// without a scope it could see half of a transaction during a reload.</summary>
-/// <remarks>A nested scope ignores the outer scope's values. Otherwise options created in the nested scope would be cached with stale values.</remarks>
+/// <remarks>A nested scope ignores the outer scope's values. If a nested scope reused those values, options created in it would be cached with stale
+/// values.</remarks>
 internal sealed class ConfigurationReadScope : IDisposable
 {
     [ThreadStatic]
@@ -15,7 +16,7 @@ internal sealed class ConfigurationReadScope : IDisposable
 
     public static ConfigurationReadScope Begin() => _current = new ConfigurationReadScope();
 
-    /// <summary>The values that this thread must read from a provider.</summary>
+    /// <summary>Returns the provider's pinned values, or its latest values if this thread has no scope.</summary>
     public static MemoryConfigurationProvider Pin(object provider, MemoryConfigurationProvider latest) =>
         _current is not { } scope || (scope._pinned ??= []).TryAdd(provider, latest) ? latest : scope._pinned[provider];
 

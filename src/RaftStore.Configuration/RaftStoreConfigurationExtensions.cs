@@ -10,11 +10,12 @@ public static class RaftStoreConfigurationExtensions
 {
     /// <summary>Adds the keys below a prefix, and reloads them once for each revision that changes them. With the prefix <c>config/web/</c>, the key
     /// <c>config/web/Limits/Max</c> is the path <c>Limits:Max</c>. Values are UTF-8 text.</summary>
-    /// <remarks>Loading blocks until the store responds or the client times out. It throws <see cref="InvalidOperationException"/> if it cannot read the store
-    /// and has no fallback; see <see cref="RaftStoreConfigurationOptions"/>. Disposing of the configuration ends the watch.</remarks>
-    /// <param name="builder">The builder. Its other sources must define <c>ConnectionStrings:NAME</c>, and may set options in <c>RaftStore:Client</c>.</param>
+    /// <remarks>Loading blocks until the store responds or the client times out. Loading throws <see cref="InvalidOperationException"/> if the store cannot be
+    /// read and there is no fallback; see <see cref="RaftStoreConfigurationOptions"/>. Disposing of the configuration ends the watch.</remarks>
+    /// <param name="builder">The builder. The builder's other sources must define <c>ConnectionStrings:NAME</c>, and may set options in
+    /// <c>RaftStore:Client</c>.</param>
     /// <param name="connectionName">The name under <c>ConnectionStrings</c>.</param>
-    /// <param name="prefix">Ends with <c>/</c> or <c>:</c>. The account needs permission to read it.</param>
+    /// <param name="prefix">The key prefix, which must end with <c>/</c> or <c>:</c>. The account needs permission to read the prefix.</param>
     /// <param name="configure">Sets the last good copy and other options.</param>
     /// <exception cref="ArgumentException">The prefix or an option is invalid.</exception>
     public static IConfigurationBuilder AddRaftStore(
@@ -31,7 +32,7 @@ public static class RaftStoreConfigurationExtensions
     /// <inheritdoc cref="AddRaftStore(IConfigurationBuilder, string, string, Action{RaftStoreConfigurationOptions})"/>
     /// <param name="builder">The builder.</param>
     /// <param name="clientOptions">How to reach the cluster; see <see cref="RaftStoreClientOptions.Parse"/>.</param>
-    /// <param name="prefix">Ends with <c>/</c> or <c>:</c>. The account needs permission to read it.</param>
+    /// <param name="prefix">The key prefix, which must end with <c>/</c> or <c>:</c>. The account needs permission to read the prefix.</param>
     /// <param name="configure">Sets the last good copy and other options.</param>
     public static IConfigurationBuilder AddRaftStore(
         this IConfigurationBuilder builder, RaftStoreClientOptions clientOptions, string prefix, Action<RaftStoreConfigurationOptions>? configure = null)
@@ -46,10 +47,10 @@ public static class RaftStoreConfigurationExtensions
         });
     }
 
-    /// <summary>Runs a function that sees each RaftStore source at a single revision, even during a reload. Use it to read several keys, or to call
-    /// <c>Get&lt;T&gt;()</c> or <c>Bind</c>. It takes no lock.</summary>
+    /// <summary>Runs a function that sees each RaftStore source at a single revision, even during a reload. Use this method to read several keys, or to call
+    /// <c>Get&lt;T&gt;()</c> or <c>Bind</c>. This method takes no lock.</summary>
     /// <param name="configuration">A configuration or a section.</param>
-    /// <param name="read">The function, which runs on the calling thread. It must be synchronous, and must not return a lazy sequence.</param>
+    /// <param name="read">The function, which runs on the calling thread. The function must be synchronous, and must not return a lazy sequence.</param>
     public static T ReadConsistently<T>(this IConfiguration configuration, Func<IConfiguration, T> read)
     {
         ArgumentNullException.ThrowIfNull(read);
@@ -60,8 +61,9 @@ public static class RaftStoreConfigurationExtensions
     }
 
     /// <summary>Makes every options object bind from one revision, and sends the logs of the RaftStore sources to the host's logger.</summary>
-    /// <remarks><c>WebApplicationBuilder</c> and <c>HostApplicationBuilder</c> do this automatically. Call it if you use <c>HostBuilder</c>, or build the
-    /// services yourself. It replaces the default <c>IOptionsFactory&lt;T&gt;</c>, but leaves a custom one alone.</remarks>
+    /// <remarks><c>WebApplicationBuilder</c> and <c>HostApplicationBuilder</c> register these services automatically. Call this method if you use
+    /// <c>HostBuilder</c>, or build the services yourself. This method replaces the default <c>IOptionsFactory&lt;T&gt;</c>, but keeps a custom
+    /// factory.</remarks>
     public static IServiceCollection AddRaftStoreConfiguration(this IServiceCollection services)
     {
         ArgumentNullException.ThrowIfNull(services);

@@ -6,8 +6,8 @@ namespace RaftStore.Configuration;
 public sealed class RaftStoreConfigurationOptions
 {
     /// <summary>A file that caches the latest values, so that the application can start while the store is down. Null by default. The file is replaced
-    /// atomically and is not encrypted. On Unix only its owner can read it; on Windows it inherits the directory's permissions. Give each source its own
-    /// file.</summary>
+    /// atomically and is not encrypted. On Unix, only the owner can read the file; on Windows, the file inherits the directory's permissions. Give each source
+    /// its own file.</summary>
     public string? LastGoodCopyPath { get; set; }
 
     /// <summary>Whether to start without values if the store is down and there is no usable copy. The values are loaded once the store is back. Startup still

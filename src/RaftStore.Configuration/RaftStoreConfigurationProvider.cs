@@ -34,7 +34,7 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
     private MemoryConfigurationProvider _values = Freeze([]);
     private Task? _saving;
 
-    /// <summary>The last revision read from the store. Loading the last good copy does not set it.</summary>
+    /// <summary>The last revision read from the store. Loading values from the cache file does not set this field.</summary>
     private long _revision;
 
     public RaftStoreConfigurationProvider(string prefix, RaftStoreConfigurationOptions options, RaftStoreClientOptions clientOptions)
@@ -130,7 +130,8 @@ internal sealed class RaftStoreConfigurationProvider : ConfigurationProvider, ID
             {
                 _disposed.Token.ThrowIfCancellationRequested();
 
-                // Even a restore raises the revision, so a lower revision means that the cluster has lost its data. Keep the current configuration.
+                // A lower revision means that the cluster has lost its data, because even a restore from a backup raises the revision. Keep the current
+                // configuration.
                 if (view.Revision < _revision)
                 {
                     throw new InvalidOperationException(

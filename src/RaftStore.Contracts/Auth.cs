@@ -9,7 +9,7 @@ public sealed record AuthStatus(bool Enabled);
 public sealed record LoginRequest(string User = "", string Password = "");
 
 /// <summary>The body of <c>PUT /v1/auth/users/{name}</c>. Omitted fields keep their values.</summary>
-/// <param name="Password">A new password. Setting it revokes the user's login tokens.</param>
+/// <param name="Password">A new password. Setting a password revokes the user's login tokens.</param>
 /// <param name="Roles">The names of all of the user's roles.</param>
 public sealed record PutUserRequest(string? Password = null, IReadOnlyList<string>? Roles = null);
 
@@ -21,7 +21,7 @@ public sealed record UserInfo(string Name, IReadOnlyList<string> Roles, bool Has
 /// <summary>The response to <c>GET /v1/auth/users</c>.</summary>
 public sealed record UserList(IReadOnlyList<UserInfo> Users);
 
-/// <summary>The body of <c>PUT /v1/auth/roles/{name}</c>. It replaces all permissions of the role; see <see cref="RoleInfo"/>.</summary>
+/// <summary>The body of <c>PUT /v1/auth/roles/{name}</c>. The request replaces all permissions of the role; see <see cref="RoleInfo"/>.</summary>
 public sealed record PutRoleRequest(IReadOnlyList<RolePermission>? Permissions = null, IReadOnlyList<string>? Admin = null);
 
 /// <summary>A role: a named set of permissions that can be granted to users and tokens.</summary>

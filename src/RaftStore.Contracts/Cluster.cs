@@ -18,7 +18,7 @@ public sealed record ClusterStatus(
     public string? ZoneSummary { get; init; }
 }
 
-/// <summary>Whether the cluster keeps a quorum if it loses one zone. Voters without a zone are assumed to fail too.</summary>
+/// <summary>Whether the cluster keeps a quorum if it loses one zone. Voters that have no zone are assumed to fail together with the lost zone.</summary>
 /// <param name="Voters">The number of voters in the zone.</param>
 /// <param name="SurvivesLoss">Whether a quorum remains without this zone, assuming that all other voters are healthy.</param>
 /// <param name="SurvivesLossNow">Whether a quorum remains without this zone, counting only the voters that are healthy now; absent without a leader.</param>
@@ -79,8 +79,10 @@ public sealed record SnapshotTransfer(long HeldBytes, long Bytes);
 /// <param name="Instance">Sent only by a node that adds itself: the id of its data directory, as 16 hexadecimal digits.</param>
 /// <param name="Rejoin">Only with <paramref name="Instance"/>. If true, the node replaces the existing member with the same name and peer address, which had a
 /// different data directory.</param>
-/// <param name="Zone">The zone, in the same format as a member name. The node's <c>--zone</c> overrides it at startup. Ignored before rules version 5.</param>
-/// <param name="LeaderPriority">-1,000,000 to 1,000,000. The node's <c>--leader-priority</c> overrides it at startup. Ignored before rules version 5.</param>
+/// <param name="Zone">The zone, in the same format as a member name. The node's <c>--zone</c> overrides this field at startup. Ignored before rules version
+/// 5.</param>
+/// <param name="LeaderPriority">-1,000,000 to 1,000,000. The node's <c>--leader-priority</c> overrides this field at startup. Ignored before rules version
+/// 5.</param>
 /// <param name="ReadReplica">If true, the member is a read replica and is never promoted. Needs rules version 5.</param>
 public sealed record AddMemberRequest(
     string Name,
@@ -100,8 +102,8 @@ public sealed record UpdateMemberRequest(string? Peer = null, string? Client = n
 /// <param name="Id">The id of the member that was added, changed or removed.</param>
 /// <param name="Name">The member's name; null if it was removed.</param>
 /// <param name="Members">All members after the change.</param>
-/// <param name="Configuration">The member list, encoded as in the Raft log. A joining node needs it.</param>
-/// <param name="Warning">Present if this change leaves the cluster unable to survive the loss of a zone. The change is applied anyway.</param>
+/// <param name="Configuration">The member list, encoded as in the Raft log. A joining node needs this list.</param>
+/// <param name="Warning">Present if this change leaves the cluster unable to survive the loss of a zone. A warning does not prevent the change.</param>
 public sealed record MemberChangeResponse(
     string Id,
     [property: JsonIgnore(Condition = JsonIgnoreCondition.Never)] string? Name = null,
@@ -143,7 +145,7 @@ public sealed record RepairProgress(
     [property: JsonPropertyOrder(-1)] string? Id = null,
     [property: JsonPropertyOrder(-1)] string? Name = null)
 {
-    /// <summary>True once the member serves clients again. Until then, the repair continues in the background.</summary>
+    /// <summary>True once the member serves clients again. While this property is false, the repair continues in the background.</summary>
     [JsonIgnore]
     public bool IsDone => Stage == "done";
 }

@@ -5,7 +5,8 @@ namespace RaftStore.Contracts;
 /// <summary>A key, or a prefix that ends with <c>/</c>.</summary>
 /// <param name="Key">The whole key or prefix, base64 in JSON.</param>
 /// <param name="Keys">The number of keys with the prefix; 1 for a key.</param>
-/// <param name="Bytes">The size of the current keys and values, before compression. Absent for a prefix in <see cref="PrefixPage"/>.</param>
+/// <param name="Bytes">The size of the current keys and values, before compression. In a <see cref="PrefixPage"/>, entries that are prefixes omit this
+/// field.</param>
 public sealed record PrefixEntry(byte[] Key, bool IsPrefix, long Keys, long? Bytes = null);
 
 /// <summary>The response to <c>GET /v1/prefixes</c>: the keys and prefixes one level below a prefix, in byte order.</summary>
@@ -14,21 +15,21 @@ public sealed record PrefixEntry(byte[] Key, bool IsPrefix, long Keys, long? Byt
 public sealed record PrefixPage(long Revision, long Keys, IReadOnlyList<PrefixEntry> Entries, string? Cursor = null);
 
 /// <summary>The response to <c>GET /v1/prefixes/largest</c>.</summary>
-/// <param name="Revision">The revision that was measured. It may be older than the current revision, because results are cached.</param>
+/// <param name="Revision">The revision that was measured. The measured revision may be older than the current revision, because results are cached.</param>
 /// <param name="Keys">The number of keys with the requested prefix.</param>
-/// <param name="Bytes">The size of those keys and their values.</param>
+/// <param name="Bytes">The total size of the keys and values with the requested prefix.</param>
 /// <param name="Entries">The 20 largest keys and prefixes, largest first. Path segments that all keys have in common are skipped.</param>
 public sealed record PrefixSizes(long Revision, long Keys, long Bytes, IReadOnlyList<PrefixEntry> Entries);
 
 /// <summary>The response to <c>GET /v1/traffic</c>: estimates for the requests that one node has served recently.</summary>
-/// <param name="DurationMs">The time that the counts cover; 0 if this request started the sampling.</param>
+/// <param name="DurationMs">The length of the sampling period; 0 if this request started the sampling.</param>
 /// <param name="Keys">Up to 20 keys that the caller may read, most accessed first.</param>
 /// <param name="Clients">Up to 20 clients, busiest first.</param>
 public sealed record TrafficReport(long DurationMs, IReadOnlyList<HotKey> Keys, IReadOnlyList<BusyClient> Clients);
 
 /// <summary>How often a key was accessed.</summary>
 /// <param name="Key">The key, base64 in JSON.</param>
-/// <param name="IsPrefix">True for a range, or for a key of more than 256 bytes. In both cases, <paramref name="Key"/> holds only a prefix.</param>
+/// <param name="IsPrefix">True if <paramref name="Key"/> holds only a prefix, because the request was for a range or the key is longer than 256 bytes.</param>
 public sealed record HotKey(byte[] Key, bool IsPrefix, long Reads, long Writes);
 
 /// <summary>How many keys and ranges a client accessed.</summary>
@@ -41,7 +42,7 @@ public sealed record ClusterEventList(IReadOnlyList<ClusterEvent> Events);
 
 /// <summary>An election or a membership change, as one node saw it.</summary>
 /// <param name="Time">When the node observed the event, according to the node's clock.</param>
-/// <param name="AgeMs">The age of the event. It is correct even if the wall clock is wrong.</param>
+/// <param name="AgeMs">The age of the event. The age is correct even if the wall clock is wrong.</param>
 /// <param name="Kind"><c>started</c>, <c>leader-elected</c>, <c>leader-lost</c>, <c>leader-regained</c>, <c>stepped-down</c>, <c>member-added</c>,
 /// <c>member-promoted</c> or <c>member-removed</c>.</param>
 /// <param name="MemberId">The id of the member that the event is about.</param>
@@ -55,13 +56,13 @@ public sealed record LockList(IReadOnlyList<LockQueueInfo> Locks, bool More = fa
 
 /// <summary>A lock with its holder and its waiters.</summary>
 /// <param name="Api"><c>http</c>, or <c>etcd</c> for a lock or an election of etcd's clients.</param>
-/// <param name="Token">The holder's fencing token. For an <c>etcd</c> lock, this is the create revision of the holder's key.</param>
+/// <param name="Token">The holder's fencing token. For an <c>etcd</c> lock, the token is the create revision of the holder's key.</param>
 /// <param name="Waiting">The number of waiters.</param>
 /// <param name="Waiters">The first 10 waiters, in order.</param>
 public sealed record LockQueueInfo(string Name, string Api, long Token, LockClaimInfo Holder, long Waiting, IReadOnlyList<LockClaimInfo> Waiters);
 
 /// <summary>The holder of a lock, or a waiter.</summary>
-/// <param name="Owner">The owner name from the request; may be empty. For an etcd client, this is the value of its lock key.</param>
+/// <param name="Owner">The owner name from the request; may be empty. For an etcd client, the owner is the value stored in the client's lock key.</param>
 /// <param name="Lease">The id of the claim's lease, a string in JSON.</param>
 /// <param name="Remaining">The time until the lease expires, as a duration.</param>
 public sealed record LockClaimInfo(

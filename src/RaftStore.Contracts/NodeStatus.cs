@@ -2,7 +2,8 @@ using System.Text.Json.Serialization;
 
 namespace RaftStore.Contracts;
 
-/// <summary>The response to <c>GET /v1/status</c>: one node's own state. Until the node has started, it sends only <see cref="StartupStatus"/>.</summary>
+/// <summary>The response to <c>GET /v1/status</c>: one node's own state. A node that is still starting responds with only a
+/// <see cref="StartupStatus"/>.</summary>
 /// <param name="Id">The node's member id, a decimal number.</param>
 /// <param name="Phase"><c>starting</c>, <c>forming</c> (bootstrap), <c>running</c>, <c>loading</c> (a snapshot), <c>quarantined</c> or <c>stopping</c>.</param>
 /// <param name="Role"><c>leader</c>, <c>follower</c>, <c>candidate</c>, <c>pre-candidate</c> or <c>learner</c>; absent until the node has started.</param>
@@ -10,7 +11,7 @@ namespace RaftStore.Contracts;
 /// <param name="DurableIndex">The last entry synced to the node's disk.</param>
 /// <param name="FirstIndex">The first entry in memory.</param>
 /// <param name="SnapshotIndex">The last entry in the newest snapshot; 0 if there is none.</param>
-/// <param name="Revision">The store's revision on this node. While a snapshot is loading, this field and the following fields up to <c>quota</c> are
+/// <param name="Revision">The store's revision on this node. While a snapshot is loading, the fields from <c>revision</c> to <c>quota</c> are
 /// absent.</param>
 /// <param name="CompactedRevision">The oldest revision that can still be read.</param>
 /// <param name="RulesVersion">The version of the rules that the cluster uses to apply commands.</param>
@@ -24,7 +25,8 @@ namespace RaftStore.Contracts;
 /// <param name="Loading">Present only while the node loads a snapshot.</param>
 /// <param name="Divergence">Present only while the node is quarantined.</param>
 /// <param name="Repair">Present only while a quarantined node is being repaired.</param>
-/// <param name="StateHash">The hash at the index given by <c>at</c>, or else at the last applied multiple of 1,000; null if none yet.</param>
+/// <param name="StateHash">The state hash at the log index given by the <c>at</c> parameter; null if there is no hash yet. Without <c>at</c>, the index is the
+/// last applied multiple of 1,000.</param>
 /// <param name="Detail">What the starting node is doing or waiting for; absent once it has started.</param>
 /// <param name="Time">The node's wall clock, in UTC.</param>
 public sealed record NodeStatus(
@@ -45,7 +47,8 @@ public sealed record NodeStatus(
     /// <summary>True while this node's automatic backups are failing; otherwise absent. <see cref="BackupStatus.LastError"/> has the reason.</summary>
     public bool? BackupsFailing { get; init; }
 
-    /// <summary>The five clients with the most requests in this node's fair queues; absent if nobody waits. Needs the permission <c>metrics</c>.</summary>
+    /// <summary>The five clients with the most requests in this node's fair queues; absent if no request is queued. Needs the permission
+    /// <c>metrics</c>.</summary>
     public IReadOnlyList<QueuedClient>? Queued { get; init; }
 
     /// <summary>True while a log write has been pending for the maximum election timeout; otherwise absent.</summary>
@@ -111,5 +114,5 @@ public sealed record LoadProgress(long SnapshotIndex, long LoadedBytes, long Len
 /// <param name="HasMajority">True if a majority has <paramref name="OtherHash"/>.</param>
 public sealed record DivergenceInfo(long Index, string OwnHash, string OtherHash, bool HasMajority);
 
-/// <summary>The hash of the replicated state, in hexadecimal. It is equal on all nodes at the same applied index.</summary>
+/// <summary>The hash of the replicated state, in hexadecimal. All nodes have the same hash at the same applied index.</summary>
 public sealed record NodeStateHash(long Index = 0, string? Hash = null);

@@ -2,7 +2,7 @@ namespace RaftStore.Contracts;
 
 /// <summary>The body of <c>PUT /v1/quotas</c>. The request replaces both limits. At least one limit must be given.</summary>
 /// <param name="MaxBytes">The limit on the bytes of the prefix's current keys and values; absent for none.</param>
-/// <param name="MaxKeys">The limit on the number of its keys; absent for none.</param>
+/// <param name="MaxKeys">The limit on the number of keys with the prefix; absent for none.</param>
 public sealed record SetQuotaRequest(long? MaxBytes = null, long? MaxKeys = null);
 
 /// <summary>The quota of a prefix, and its usage. Usage can exceed a limit only if the limit was set lower than the existing usage.</summary>

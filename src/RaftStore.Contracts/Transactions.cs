@@ -73,7 +73,7 @@ public sealed record TransactionResponse(bool Succeeded, long Revision, IReadOnl
 /// <param name="Saw">The item that the condition was tested against; null if the key does not exist.</param>
 public sealed record FailedCompare(int Compare, KvItem? Saw = null);
 
-/// <summary>The result of one operation. Only the field named after the operation is set.</summary>
+/// <summary>The result of one operation. Only one field is set: the field that matches the kind of operation.</summary>
 public sealed record OperationResponse(
     PutOperationResponse? Put = null, DeleteOperationResponse? Delete = null, GetOperationResponse? Get = null, TransactionResponse? Txn = null);
 

@@ -29,7 +29,7 @@ internal sealed partial class KeyRingInitializer(IOptions<KeyManagementOptions> 
                 ?? throw new TimeoutException("The lock of the key ring was not granted in time.");
             await using (held.ConfigureAwait(false))
             {
-                // Protecting anything loads the ring, and creates a key if there is no valid one.
+                // Calling Protect loads the key ring, and creates a key if the ring has no valid key.
                 await Task.Run(() => protection.CreateProtector(nameof(KeyRingInitializer)).Protect([]), cancellationToken).ConfigureAwait(false);
             }
         }

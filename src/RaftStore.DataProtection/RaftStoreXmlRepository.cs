@@ -8,8 +8,8 @@ using RaftStore.Client;
 
 namespace RaftStore.DataProtection;
 
-/// <summary>Stores each XML element under the key <c>PREFIX + FRIENDLY_NAME + "." + HASH</c>. The content hash distinguishes elements with the same name. It
-/// also makes storing idempotent: a second copy of an element would break the whole key ring.</summary>
+/// <summary>Stores each XML element under the key <c>PREFIX + FRIENDLY_NAME + "." + HASH</c>. The content hash distinguishes elements with the same name. The
+/// hash also makes storing idempotent, which matters because a second copy of an element would break the whole key ring.</summary>
 [SuppressMessage("Usage", "VSTHRD002", Justification = "The interface is synchronous, and the client never uses the caller's synchronization context.")]
 internal sealed class RaftStoreXmlRepository(IRaftStoreClient client, string prefix)
 #if NET9_0_OR_GREATER
@@ -18,7 +18,7 @@ internal sealed class RaftStoreXmlRepository(IRaftStoreClient client, string pre
     : IXmlRepository
 #endif
 {
-    /// <summary>Longer friendly names are truncated. Data Protection's own names are about half as long.</summary>
+    /// <summary>Longer friendly names are truncated. The names that Data Protection generates are about half this length.</summary>
     private const int MaxNameLength = 100;
 
     private const int HashBytes = 16;
@@ -36,7 +36,7 @@ internal sealed class RaftStoreXmlRepository(IRaftStoreClient client, string pre
     /// <summary>Takes the lock that instances hold while they first load the key ring.</summary>
     public async Task<ILockHandle?> TryLockAsync(TimeSpan wait, CancellationToken cancellationToken)
     {
-        // Read first, to fail within the client's timeout if the store is down. Waiting for the lock would continue through an outage.
+        // Do a read first, because a read fails within the client's timeout if the store is down. A lock request would keep waiting during an outage.
         await client.GetRevisionAsync(cancellationToken).ConfigureAwait(false);
         return await client.Locks.TryAcquireAsync($"{prefix}lock", wait, cancellationToken).ConfigureAwait(false);
     }
@@ -60,7 +60,8 @@ internal sealed class RaftStoreXmlRepository(IRaftStoreClient client, string pre
     }
 
 #if NET9_0_OR_GREATER
-    /// <summary>Deletes in the caller's order, and stops at the first failure. So a revocation is never deleted before the revoked key.</summary>
+    /// <summary>Deletes in the caller's order, and stops at the first failure. Keeping that order ensures that a revocation is never deleted before the revoked
+    /// key.</summary>
     /// <returns>False if an element was changed meanwhile.</returns>
     /// <exception cref="RaftStoreException">A request failed.</exception>
     public bool DeleteElements(Action<IReadOnlyCollection<IDeletableElement>> chooseElements)

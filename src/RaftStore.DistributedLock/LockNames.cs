@@ -20,7 +20,8 @@ internal static class LockNames
         return isUsable ? plain : prefix + HashMarker + Convert.ToHexString(SHA256.HashData(MemoryMarshal.AsBytes(name.AsSpan())));
     }
 
-    /// <summary>False if the text is too long, or contains NUL, an unpaired surrogate, or a "." or ".." segment. URL parsers remove such segments.</summary>
+    /// <summary>False if the text is too long, or contains NUL, an unpaired surrogate, or a "." or ".." segment. URL parsers would remove "." and ".."
+    /// segments.</summary>
     public static bool IsValidText(string text, int maxBytes)
     {
         byte[] bytes = Encoding.UTF8.GetBytes(text);

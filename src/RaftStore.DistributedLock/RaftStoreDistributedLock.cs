@@ -20,7 +20,7 @@ public sealed class RaftStoreDistributedLock : IDistributedLock
     /// <summary>The name that the lock was created with. A handle's fence holds the name used in the store, which may be prefixed or hashed.</summary>
     public string Name { get; }
 
-    /// <summary>Acquires the lock. By default, this does not wait for another holder.</summary>
+    /// <summary>Acquires the lock. By default, this method does not wait if the lock is held.</summary>
     /// <returns>Null if the timeout passed.</returns>
     public async ValueTask<RaftStoreDistributedLockHandle?> TryAcquireAsync(TimeSpan timeout = default, CancellationToken cancellationToken = default)
     {
@@ -34,7 +34,7 @@ public sealed class RaftStoreDistributedLock : IDistributedLock
         return held is null ? null : new RaftStoreDistributedLockHandle(held);
     }
 
-    /// <summary>Acquires the lock. By default, this waits without a limit.</summary>
+    /// <summary>Acquires the lock. By default, this method waits without a time limit.</summary>
     /// <exception cref="TimeoutException">The timeout passed.</exception>
     public async ValueTask<RaftStoreDistributedLockHandle> AcquireAsync(TimeSpan? timeout = null, CancellationToken cancellationToken = default) =>
         await TryAcquireAsync(timeout ?? Timeout.InfiniteTimeSpan, cancellationToken).ConfigureAwait(false)

@@ -9,7 +9,7 @@ namespace Microsoft.Extensions.DependencyInjection;
 /// <summary>Registers RaftStore's lock provider.</summary>
 public static class RaftStoreDistributedLockExtensions
 {
-    /// <summary>Registers one singleton as <see cref="IDistributedLockProvider"/> and as <see cref="RaftStoreDistributedLockProvider"/>. It uses the
+    /// <summary>Registers one singleton as <see cref="IDistributedLockProvider"/> and as <see cref="RaftStoreDistributedLockProvider"/>. The provider uses the
     /// registered <see cref="IRaftStoreClient"/>. An invalid option fails when the host starts.</summary>
     public static IServiceCollection AddRaftStoreDistributedLock(this IServiceCollection services, Action<RaftStoreDistributedLockOptions>? configure = null)
     {

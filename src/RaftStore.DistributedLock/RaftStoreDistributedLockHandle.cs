@@ -4,7 +4,7 @@ using RaftStore.Client;
 
 namespace RaftStore.DistributedLock;
 
-/// <summary>A lock that this process holds. It is renewed until the handle or the client is disposed of. Thread-safe.</summary>
+/// <summary>A lock that this process holds. The lock is renewed until the handle or the client is disposed of. Thread-safe.</summary>
 public sealed class RaftStoreDistributedLockHandle : IDistributedSynchronizationHandle
 {
     private readonly ILockHandle _held;
@@ -20,14 +20,14 @@ public sealed class RaftStoreDistributedLockHandle : IDistributedSynchronization
     }
 
     /// <summary>Binds a write to this lock: pass it to <c>Txn().Fenced</c> or set <see cref="PutOptions.Fence"/>. The store refuses the write if the lock
-    /// has been lost or released. This also blocks writes from a paused process that has not noticed the loss yet.</summary>
+    /// has been lost or released. The fence also blocks writes from a paused process that has not noticed the loss yet.</summary>
     public Fence Fence => _held.Fence;
 
     /// <summary>A number that increases with each new holder of the lock. Another system can remember the highest token, and refuse lower tokens.</summary>
     public long FencingToken => _held.Fence.Token;
 
-    /// <summary>Cancelled if the lock cannot be renewed or the client is disposed of. This happens before anybody else can get the lock. But if an operator
-    /// revokes the lock, the token is cancelled at the next renewal. Disposing of this handle does not cancel the token.</summary>
+    /// <summary>Cancelled if the lock cannot be renewed or the client is disposed of. The token is cancelled before anybody else can get the lock. But if an
+    /// operator revokes the lock, the token is cancelled at the next renewal. Disposing of this handle does not cancel the token.</summary>
     /// <exception cref="ObjectDisposedException">The handle was disposed of.</exception>
     public CancellationToken HandleLostToken
     {
@@ -58,7 +58,8 @@ public sealed class RaftStoreDistributedLockHandle : IDistributedSynchronization
 
     private void OnLost()
     {
-        // The client reports each lost lock on a dedicated thread. The callbacks run on that thread, so a starved thread pool does not delay them.
+        // The client reports each lost lock on a dedicated thread. The cancellation callbacks run on the dedicated thread, so a starved thread pool does not
+        // delay them.
         if (!_isDisposed)
         {
             _lost.Cancel();

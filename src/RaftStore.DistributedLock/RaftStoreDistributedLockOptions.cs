@@ -7,14 +7,14 @@ namespace RaftStore.DistributedLock;
 /// <summary>The options of a <see cref="RaftStoreDistributedLockProvider"/>.</summary>
 public sealed class RaftStoreDistributedLockOptions
 {
-    /// <summary>The longest prefix. Together with a hashed name, it must fit the store's limit of 1,024 bytes.</summary>
+    /// <summary>The longest prefix. The prefix and a hashed name must together fit the store's limit of 1,024 bytes.</summary>
     private const int MaxPrefixBytes = 512;
 
     /// <summary>The client's limit.</summary>
     private const int MaxOwnerBytes = 900;
 
-    /// <summary>Precedes every lock's name in the store; at most 512 bytes of UTF-8. The user needs permission to write keys with this prefix. The default is
-    /// empty, so a name means the same lock as in <c>IRaftStoreClient.Locks</c> and <c>kvctl lock</c>.</summary>
+    /// <summary>A prefix that is added to every lock name in the store; at most 512 bytes of UTF-8. The user needs permission to write keys with this prefix.
+    /// The default is empty, so a name means the same lock as in <c>IRaftStoreClient.Locks</c> and <c>kvctl lock</c>.</summary>
     public string KeyPrefix { get; set; } = "";
 
     /// <summary>How long a lock outlives a dead holder; from a second to a day. The default is 10 seconds. With less than 3 seconds, a holder may lose its

@@ -10,9 +10,9 @@ public sealed class RaftStoreDistributedLockProvider : IDistributedLockProvider
     private readonly string _prefix;
     private readonly LockOptions _lockOptions;
 
-    /// <summary>Creates a provider. It does not contact the cluster.</summary>
+    /// <summary>Creates a provider. The constructor does not contact the cluster.</summary>
     /// <param name="client">The caller keeps ownership. Disposing of the client releases the locks, and cancels their lost tokens.</param>
-    /// <param name="options">Null for the defaults. Later changes have no effect.</param>
+    /// <param name="options">Null for the defaults. Changing the options afterwards has no effect.</param>
     /// <exception cref="ArgumentException">An option is invalid.</exception>
     public RaftStoreDistributedLockProvider(IRaftStoreClient client, RaftStoreDistributedLockOptions? options = null)
     {

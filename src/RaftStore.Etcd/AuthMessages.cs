@@ -33,7 +33,7 @@ public sealed record UserAddOptions
     [ProtoMember(1)] public bool NoPassword { get; init; }
 }
 
-/// <summary>Represents several etcd requests that have compatible fields. Each request names a user or a role.</summary>
+/// <summary>One message type for several etcd requests that name a user or a role. The fields of these requests are compatible.</summary>
 [ProtoContract]
 public sealed record AuthNameRequest
 {

@@ -13,7 +13,7 @@ namespace RaftStore.Etcd;
 /// <c>rpc.proto</c>, base64 for bytes, and strings for 64-bit numbers. Default values are omitted.</summary>
 internal static class EtcdJson
 {
-    /// <summary>Enough for 128 nested transactions.</summary>
+    /// <summary>The maximum JSON depth, which allows 128 nested transactions.</summary>
     private const int MaxDepth = 512;
 
     private static readonly JsonSerializerOptions Options = new()

@@ -5,11 +5,11 @@ namespace RaftStore.Etcd;
 
 // From etcd's rpc.proto. etcd's clients depend on every field number and every name.
 
-/// <summary>Represents every request whose fields are all ignored.</summary>
+/// <summary>The message type for any request whose fields RaftStore ignores.</summary>
 [ProtoContract]
 public sealed record EmptyRequest;
 
-/// <summary>Represents every response that has only a header.</summary>
+/// <summary>The message type for any response that has only a header.</summary>
 [ProtoContract]
 public sealed record HeaderResponse
 {

@@ -42,7 +42,7 @@ public sealed record Compare
     /// <summary>Called by the serializer. In etcd, an empty range end means "no upper bound", and a missing range end means "only this key".</summary>
     public bool ShouldSerializeRangeEnd() => !RangeEnd.IsEmpty;
 
-    // The operands are a protobuf oneof. If several are sent, etcd keeps only the last.
+    // The operands are a protobuf oneof. If several operands are sent, etcd keeps only the last one.
     public bool ShouldSerializeValue() => !Value.IsEmpty;
 }
 

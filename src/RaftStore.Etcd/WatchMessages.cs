@@ -75,7 +75,7 @@ public sealed record WatchResponse
     [ProtoMember(7)] public bool Fragment { get; init; }
     [ProtoMember(11)] public List<Event>? Events { get; init; }
 
-    /// <summary>Pre-encoded events, which the server uses instead of <see cref="Events"/>. Each is encoded as a response with one event; protobuf parses their
-    /// concatenation as a single response.</summary>
+    /// <summary>Pre-encoded events, which the server uses instead of <see cref="Events"/>. Each event is encoded as a separate response. Protobuf parses the
+    /// concatenated responses as a single response.</summary>
     internal List<byte[]>? EncodedEvents { get; init; }
 }

@@ -3,7 +3,8 @@ using System.IO.Hashing;
 
 namespace RaftStore.Kv;
 
-/// <summary>XxHash128, which gives the same result on every machine. It detects accidental divergence, but does not resist deliberate collisions.</summary>
+/// <summary>XxHash128, which gives the same result on every machine. The hash detects accidental divergence, but does not resist deliberate
+/// collisions.</summary>
 internal static class Hash128
 {
     internal static UInt128 Of(ReadOnlySpan<byte> bytes) => XxHash128.HashToUInt128(bytes);

@@ -1,10 +1,10 @@
 namespace RaftStore.Kv;
 
 /// <summary>A range of keys in byte order.</summary>
-/// <param name="Start">Inclusive; empty to start with the first key.</param>
-/// <param name="End">Exclusive; null for no end. An empty end differs from null: it makes the range empty.</param>
-/// <remarks>Prefer <see cref="From"/> and <see cref="Between"/>. In <c>c ? end : null</c>, C# converts the null to an empty memory if <c>end</c> is a memory or
-/// an array. That conversion turns an unbounded range into an empty range.</remarks>
+/// <param name="Start">The start of the range, inclusive; empty to start with the first key.</param>
+/// <param name="End">The end of the range, exclusive; null for no end. An empty end differs from null: it makes the range empty.</param>
+/// <remarks>Prefer <see cref="From"/> and <see cref="Between"/>. Avoid <c>c ? end : null</c>: if <c>end</c> is a memory or an array, C# converts the null to an
+/// empty memory. That conversion turns an unbounded range into an empty range.</remarks>
 public readonly record struct KeyRange(ReadOnlyMemory<byte> Start, ReadOnlyMemory<byte>? End)
 {
     /// <summary>Every key from <paramref name="start"/> onwards.</summary>

@@ -1,23 +1,24 @@
 namespace RaftStore.Kv;
 
 /// <summary>The cluster's settings, which affect how entries are applied. The settings are part of the replicated state, so they are the same on every node and
-/// are included in snapshots. Only a <see cref="Commands.SettingsCommand"/> may change them. <see cref="KvSetting"/> gives their names and ranges.</summary>
+/// are included in snapshots. Only a <see cref="Commands.SettingsCommand"/> may change the settings. <see cref="KvSetting"/> defines each setting's name and
+/// allowed range.</summary>
 public sealed record KvLimits
 {
     /// <summary>The bytes charged to the quota for each version, in addition to its key and value. About half of this overhead covers the version's metadata
-    /// and its index and history slots. The rest reserves space for a tombstone, so that a full store has enough memory to delete everything.</summary>
+    /// and its index and history slots. The other half reserves space for a tombstone, so that a full store has enough memory to delete everything.</summary>
     public const int VersionOverheadBytes = 80;
 
     /// <summary>The bytes charged to the quota for each tombstone.</summary>
     public const int TombstoneBytes = 48;
 
-    /// <summary>The value of a limit that is not set. Allowed since rules version 3.</summary>
+    /// <summary>The value of a limit that is not set. Leaving a limit unset requires rules version 3.</summary>
     public const long None = 1L << 60;
 
-    /// <summary>The per-version overhead before rules version 3, in bytes. It counts only towards the history limit, not the quota.</summary>
+    /// <summary>The per-version overhead before rules version 3, in bytes. This overhead counts only towards the history limit, not the quota.</summary>
     internal const int VersionOverheadBytesBeforeV3 = 128;
 
-    /// <summary>The limits of an empty store, under rules version 1. See <see cref="Upgrade"/>.</summary>
+    /// <summary>The limits that a new store starts with, under rules version 1. See <see cref="Upgrade"/>.</summary>
     public static readonly KvLimits Default = new();
 
     /// <summary>The operator's quota in bytes, or <see cref="None"/>.</summary>
@@ -48,7 +49,7 @@ public sealed record KvLimits
     /// history is dropped.</summary>
     public long MaxHistoryBytes => (EffectiveQuotaBytes / 100 * HistoryPercent) + (EffectiveQuotaBytes % 100 * HistoryPercent / 100);
 
-    /// <summary>The number of recent revisions that are kept regardless of age. Before rules version 3, they are kept even if history is over its
+    /// <summary>The number of recent revisions that are kept regardless of age. Before rules version 3, these revisions are kept even if history is over its
     /// limit.</summary>
     public long MinHistoryRevisions { get; init; } = 1000;
 
@@ -69,7 +70,8 @@ public sealed record KvLimits
         && MinHistoryRevisions >= 0
         && MaxClientLeases >= 0;
 
-    /// <summary>Returns the limits after an upgrade from the previous rules version. A limit that still has its old default gets the new default.</summary>
+    /// <summary>Returns the limits after an upgrade from the previous rules version. Any limit that is still at the old version's default changes to the new
+    /// version's default.</summary>
     internal KvLimits Upgrade(RulesVersion version) => version switch
     {
         RulesVersion.V3 => this with

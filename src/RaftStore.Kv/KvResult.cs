@@ -39,7 +39,7 @@ public enum KvStatus : byte
     /// <summary>The lease already has <see cref="Tables.KvLease.MaxKeys"/> keys; nothing changed.</summary>
     LeaseFull = 10,
 
-    /// <summary>Another owner holds the lock; nothing changed. The value of <see cref="KvResult.Previous"/> is the holder's owner name.</summary>
+    /// <summary>Another owner holds the lock; nothing changed. <see cref="KvResult.Previous"/> is an item whose value names the current owner.</summary>
     LockHeld = 11,
 
     /// <summary>The fencing token does not match the lock's holder; nothing changed. <see cref="KvResult.Previous"/> describes the holder, if any.</summary>
@@ -79,7 +79,7 @@ public enum KvStatus : byte
 
 /// <summary>A lease that was granted or renewed.</summary>
 /// <param name="Id">The lease's id.</param>
-/// <param name="TtlMs">Its time to live in milliseconds.</param>
+/// <param name="TtlMs">The lease's time to live in milliseconds.</param>
 public readonly record struct LeaseGrant(long Id, long TtlMs);
 
 /// <summary>The result of a command, for its proposer.</summary>
@@ -87,7 +87,7 @@ public readonly record struct LeaseGrant(long Id, long TtlMs);
 /// <param name="Revision">The store's revision after the command.</param>
 /// <param name="Version">For a put: the key's new version.</param>
 /// <param name="Deleted">For a delete: how many keys it removed.</param>
-/// <param name="Previous">The key's previous item, if any. Set only if the command requested it or the condition failed.</param>
+/// <param name="Previous">The key's previous item, if any. The item is returned only if the command asked for it or the condition failed.</param>
 /// <remarks>
 /// Encoded, little-endian:
 /// <code>
@@ -132,7 +132,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
     private const int LeaseBytes = 16;
     private const int DeferredHeaderBytes = 8;
 
-    // Boxed, because results are copied often and few of them have a deferred query.
+    // The query is boxed to keep this struct small: results are copied often, and few have a deferred query.
     private readonly StrongBox<RangeQuery>? _deferred;
 
     /// <summary>The result of each operation of a command, in order; empty if the command is a single operation.</summary>
@@ -142,7 +142,7 @@ public readonly record struct KvResult(KvStatus Status, long Revision, long Vers
     /// items, pass this query to <see cref="Reads.KvReader.Read(RangeQuery)"/> on any node that has applied the entry.</summary>
     public RangeQuery? Deferred { get => _deferred?.Value; init => _deferred = value is { } query ? new StrongBox<RangeQuery>(query) : null; }
 
-    /// <summary>True if this result or one of its parts has a <see cref="Deferred"/>.</summary>
+    /// <summary>True if this result or one of its parts has a <see cref="Deferred"/> query.</summary>
     public bool HasDeferred => _deferred is not null || Parts.Any(part => part.HasDeferred);
 
     /// <summary>The lease that the command granted or renewed, if any.</summary>

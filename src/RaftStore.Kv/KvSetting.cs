@@ -17,8 +17,8 @@ public enum KvSettingUnit
 }
 
 /// <summary>One of the cluster's settings: its name, its range, and its field in <see cref="KvLimits"/>.</summary>
-/// <remarks>Ids and ranges are part of format 1 of the settings command: a node with different ranges would apply the same entry differently. Widening a range
-/// needs a new rules version; see <see cref="RulesFor"/>.</remarks>
+/// <remarks>Ids and ranges are part of format 1 of the settings command: a node with different ranges would apply the same entry differently. Allowing more
+/// values for a setting needs a new rules version; see <see cref="RulesFor"/>.</remarks>
 public sealed class KvSetting
 {
     private readonly Func<KvLimits, long> _read;

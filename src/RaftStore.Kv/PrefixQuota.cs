@@ -3,7 +3,8 @@ using System.Text.Unicode;
 namespace RaftStore.Kv;
 
 /// <summary>The quota of a prefix, and its usage. Usage counts the live keys that begin with the prefix, and their values. History does not count.</summary>
-/// <param name="Prefix">Any bytes, at most <see cref="MaxPrefixBytes"/>. The empty prefix covers every key.</param>
+/// <param name="Prefix">The key prefix, which may contain any bytes and is at most <see cref="MaxPrefixBytes"/> long. The empty prefix covers every
+/// key.</param>
 /// <param name="MaxBytes">The limit on the bytes of keys and values, or <see cref="KvLimits.None"/>.</param>
 /// <param name="MaxKeys">The limit on the number of keys, or <see cref="KvLimits.None"/>.</param>
 /// <remarks>
@@ -27,7 +28,7 @@ public sealed record PrefixQuota(ReadOnlyMemory<byte> Prefix, long MaxBytes, lon
 
     private const int HeaderBytes = 36;
 
-    /// <summary>How many writes this node has seen the quota refuse since it loaded its state. Not part of the replicated state.</summary>
+    /// <summary>How many writes the quota has refused since this node loaded its state. This counter is not replicated.</summary>
     public long Refusals { get; init; }
 
     /// <summary>The prefix as text, for messages and metrics. Control characters, quotes, '%' and '\' are percent-encoded. Bytes above 127 are also

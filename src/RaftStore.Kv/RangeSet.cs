@@ -3,7 +3,7 @@ namespace RaftStore.Kv;
 /// <summary>A union of key ranges. Overlapping and adjacent ranges are merged, so several ranges together can cover a queried range.</summary>
 internal sealed class RangeSet
 {
-    /// <summary>The ranges in order. They neither overlap nor touch.</summary>
+    /// <summary>The ranges in order. No two ranges overlap or are adjacent.</summary>
     private readonly KeyRange[] _parts;
 
     internal RangeSet(IEnumerable<KeyRange> ranges)

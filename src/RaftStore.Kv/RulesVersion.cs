@@ -1,12 +1,12 @@
 namespace RaftStore.Kv;
 
-/// <summary>The version of the rules by which entries are applied. It is part of the replicated state, and only <see cref="Commands.UpgradeRulesCommand"/>
-/// raises it. So every build replays an entry under the entry's original rules.</summary>
+/// <summary>The version of the rules by which entries are applied. The version is part of the replicated state, and only
+/// <see cref="Commands.UpgradeRulesCommand"/> raises it. Every build therefore replays an entry under the rules that first applied to it.</summary>
 /// <remarks>A released version never changes. Any change to an entry's result or to a state's hash needs a new version. <c>COMMANDS.md</c> lists the
 /// differences.</remarks>
 public enum RulesVersion
 {
-    /// <summary>The initial rules of an empty store. Builds that predate rules versions also use them.</summary>
+    /// <summary>The initial rules of an empty store. Builds that predate rules versions also apply these rules.</summary>
     V1 = 1,
 
     /// <summary>Permission checks cover side effects, idempotency keys are per account, and every result fits in <see cref="KvResult.MaxBytes"/>.</summary>

@@ -5,6 +5,7 @@ namespace RaftStore.Kv;
 /// <param name="Hash">The hash, as 32 lower-case hexadecimal digits.</param>
 public readonly record struct StateHash(long Index, string Hash)
 {
-    /// <summary>The version of the hash. It changes whenever the hashed data change; hashes of different versions cannot be compared.</summary>
+    /// <summary>The version of the hash format, which changes whenever the hash is computed differently. Hashes in different formats cannot be
+    /// compared.</summary>
     public const uint Format = 3;
 }

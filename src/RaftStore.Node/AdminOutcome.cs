@@ -60,8 +60,8 @@ public enum AdminResult
     /// <summary>The member's state cannot be trusted, because it differs from the majority's state.</summary>
     MajorityDiffers = 18,
 
-    /// <summary>The cluster has had no leader for so long that the caller should try another node. Nothing was changed. This value is never sent on the
-    /// wire.</summary>
+    /// <summary>The cluster has had no leader for so long that the caller should try another node. Nothing was changed. This result is never sent to another
+    /// node.</summary>
     NoLeader = 19,
 }
 

@@ -1,7 +1,7 @@
 namespace RaftStore.Node;
 
-/// <summary>Optimizations that affect the whole process. A node never applies them by default, because it may be embedded in another program. Only a program
-/// that owns the process passes an implementation to <see cref="Runtime.NodeRuntime"/>.</summary>
+/// <summary>Optimizations that affect the whole process. A node never applies these optimizations by default, because the node may be embedded in another
+/// program. Only a program that owns the process passes an implementation to <see cref="Runtime.NodeRuntime"/>.</summary>
 public interface IProcessTuning
 {
     /// <summary>Called on the snapshot thread after the node has dropped its state, and before it loads a snapshot. Few objects are alive at this point, so a

@@ -3,7 +3,7 @@ using System.Diagnostics;
 namespace RaftStore.Node;
 
 /// <summary>A node's clock: monotonic milliseconds, normally at the speed of the machine's clock. All of a node's deadlines are times on this clock. Any thread
-/// may read it.</summary>
+/// may read the clock.</summary>
 public sealed class NodeClock
 {
     /// <summary>The lowest and the highest allowed <see cref="Factor"/>.</summary>

@@ -9,7 +9,7 @@ public sealed record NodeOptions
     /// <summary>The id of this node's cluster. Messages from other clusters are dropped.</summary>
     public required ClusterId Cluster { get; init; }
 
-    /// <summary>The newest rules version that this node offers to the cluster. Tests lower it to simulate an older build.</summary>
+    /// <summary>The newest rules version that this node offers to the cluster. Tests lower this version to simulate an older build.</summary>
     public RulesVersion MaxRulesVersion { get; init; } = RulesVersion.Latest;
 
     /// <summary>The newest rules version of the build that bootstrapped the cluster; 0 if unknown. While this node leads, it automatically raises the cluster's
@@ -19,7 +19,7 @@ public sealed record NodeOptions
     /// <summary>This node's zone; empty for none. The node publishes its zone in the cluster configuration once rules version 5 is active.</summary>
     public string Zone { get; init; } = "";
 
-    /// <summary>This node's leader priority. It is written to the configuration with <see cref="Zone"/>.</summary>
+    /// <summary>This node's leader priority. The node publishes its priority in the cluster configuration, together with its <see cref="Zone"/>.</summary>
     public int LeaderPriority { get; init; }
 
     /// <summary>Maximum bytes of proposals and reads that may wait for the event loop. Further requests are refused.</summary>
@@ -28,18 +28,20 @@ public sealed record NodeOptions
     /// <summary>Maximum number of callers that may wait. Further requests are refused.</summary>
     public int MaxWaiters { get; init; } = 100_000;
 
-    /// <summary>The log size that triggers a snapshot, in bytes. The log must also be larger than the last snapshot.</summary>
+    /// <summary>The log size that triggers a snapshot, in bytes. If the last snapshot is larger than this value, that snapshot's size is the threshold
+    /// instead.</summary>
     public long SnapshotLogBytes { get; init; } = 256L << 20;
 
     /// <summary>The replay cost that triggers a snapshot, in <see cref="KvStore.Steps"/>. Log size alone does not bound replay time, because one short entry
-    /// may take millions of steps. The replay cost must also exceed half the number of key versions in the store. Otherwise a snapshot would not speed up a
+    /// may take millions of steps. The threshold is at least half the number of key versions in the store, because below that a snapshot would not speed up a
     /// restart. During a burst of writes, the threshold is four times as high.</summary>
     public long SnapshotSteps { get; init; } = 400_000;
 
     /// <summary>The largest quota that fits in this node's memory, in bytes; 0 if this node does not influence the cluster's quota.</summary>
     public long MemoryQuotaBytes { get; init; }
 
-    /// <summary>The store's memory limit in bytes. Above this limit, applying waits until dropped versions are reclaimed.</summary>
+    /// <summary>The store's memory limit in bytes. Above this limit, the node stops applying entries until the memory of dropped key versions is
+    /// reclaimed.</summary>
     public long MaxStoreBytes { get; init; } = long.MaxValue;
 
     /// <summary>The size of a snapshot chunk on the wire, in bytes. The leader allocates a buffer for every chunk. Keep chunks small enough to avoid the large

@@ -12,14 +12,15 @@ public sealed record NodeStatus
     /// <summary>The node's current term.</summary>
     public required long Term { get; init; }
 
-    /// <summary>The known leader, or none. A leader reports itself here only after applying the first entry of its term.</summary>
+    /// <summary>The known leader, or none. A new leader does not report itself as the leader until it has applied the first entry of its term.</summary>
     public required NodeId Leader { get; init; }
 
-    /// <summary>True while a failover or a leadership transfer is in progress; <see cref="Leader"/> is then none. This state lasts no longer than the minimum
-    /// election timeout.</summary>
+    /// <summary>True while a failover or a leadership transfer is in progress; <see cref="Leader"/> is then none. The value stays true for no longer than the
+    /// minimum election timeout.</summary>
     public bool IsChangingLeader { get; init; }
 
-    /// <summary>True if there is no leader and no leader change is in progress. Use this to decide whether a request fails for lack of a leader.</summary>
+    /// <summary>True if there is no leader and no leader change is in progress. Use this property to decide whether to fail a request for lack of a
+    /// leader.</summary>
     public bool IsLeaderless => Leader.IsNone && !IsChangingLeader;
 
     /// <summary>The highest log index that the node knows to be committed.</summary>
@@ -46,8 +47,8 @@ public sealed record NodeStatus
     /// <summary>True once an applied entry has permanently removed this node from the cluster.</summary>
     public bool IsRemoved => AppliedConfiguration.WasRemoved(Id);
 
-    /// <summary>The local state includes every write committed before this time, which bounds the staleness of local reads. In milliseconds on the node's
-    /// clock; -1 if unknown.</summary>
+    /// <summary>The time up to which the local state is known to be current, in milliseconds on the node's clock; -1 if unknown. Local reads see every write
+    /// that was committed before this time.</summary>
     public required long FreshAsOfMs { get; init; }
 
     /// <summary>How long the last 1,024 log writes took, including their syncs.</summary>
@@ -74,8 +75,8 @@ public sealed record NodeStatus
     /// <summary>The progress of this node's repair.</summary>
     public RepairStatus Repair { get; init; }
 
-    /// <summary>Bytes of the log not applied yet. Above <see cref="RaftOptions.MaxUnappliedBytes"/>, new proposals are refused. A change of this value alone
-    /// does not publish a new status. While there is a leader, the value is at most one heartbeat old.</summary>
+    /// <summary>Bytes of the log not applied yet. New proposals are refused while this value exceeds <see cref="RaftOptions.MaxUnappliedBytes"/>. The node does
+    /// not publish a new status if only this value has changed. While there is a leader, the published value is at most one heartbeat old.</summary>
     public required long UnappliedBytes { get; init; }
 
     /// <summary>Bytes of the log in memory, applied or not. This value is refreshed together with <see cref="UnappliedBytes"/>.</summary>
@@ -99,12 +100,13 @@ public sealed record NodeStatus
     /// <summary>How much disk space is missing for a snapshot; null if there is enough.</summary>
     public DiskShortage? DiskShortage { get; init; }
 
-    /// <summary>False while the process is low on memory, according to <see cref="Runtime.Replica.ReportMemory"/>. A leader then refuses puts.</summary>
+    /// <summary>False while the process is low on memory, according to <see cref="Runtime.Replica.ReportMemory"/>. A leader that is low on memory refuses
+    /// puts.</summary>
     public required bool HasMemory { get; init; }
 }
 
 /// <summary>A damaged snapshot received from another node. This node requests the snapshot again.</summary>
-/// <param name="Sender">The leader that sent it.</param>
+/// <param name="Sender">The leader that sent the snapshot.</param>
 /// <param name="LastIncluded">The last entry in the snapshot.</param>
 /// <param name="Reason">What is wrong with the snapshot.</param>
 public sealed record RefusedSnapshot(NodeId Sender, EntryId LastIncluded, string Reason);
@@ -116,7 +118,7 @@ public sealed record DamagedSnapshot(EntryId LastIncluded, string Reason);
 
 /// <summary>Damage in this node's log on disk, detected while reading entries for a follower. The damaged entries are already applied, so a snapshot replaces
 /// them.</summary>
-/// <param name="BeforeIndex">The damage is somewhere before this entry.</param>
+/// <param name="BeforeIndex">A log index; the damaged entries are somewhere before it.</param>
 /// <param name="Reason">The file, and what is wrong with it.</param>
 public sealed record DamagedLog(long BeforeIndex, string Reason);
 
@@ -131,8 +133,8 @@ public readonly record struct SyncLatency(long P50Microseconds, long P99Microsec
 /// <summary>Why a node's state is known to differ from the other members' states.</summary>
 /// <param name="Index">The applied index at which the hashes were compared.</param>
 /// <param name="OwnHash">The hash of this node's state.</param>
-/// <param name="OtherHash">The majority's hash. Without a majority, this is the hash of one other member.</param>
-/// <param name="HasMajority">False if no majority agreed. In that case it is unknown which state is correct.</param>
+/// <param name="OtherHash">The majority's hash, or one other member's hash if no majority agreed.</param>
+/// <param name="HasMajority">False if no majority agreed on a hash, so that the correct state is unknown.</param>
 public sealed record DivergenceReport(long Index, string OwnHash, string OtherHash, bool HasMajority);
 
 /// <summary>The progress of loading a snapshot. The old state is dropped first, so that memory holds only one state. Until the snapshot is loaded, the node

@@ -10,7 +10,8 @@ internal static class ETags
 
     public static string Of(long revision) => revision.ToString(CultureInfo.InvariantCulture);
 
-    /// <summary>The mod revision that a conditional write expects. No ETag gives 0: the key must not exist. A non-numeric ETag never matches.</summary>
+    /// <summary>The mod revision that a conditional write expects. A missing ETag converts to 0, which means that the key must not exist. A non-numeric ETag
+    /// never matches.</summary>
     public static long ToRevision(string? etag) =>
         string.IsNullOrEmpty(etag) ? 0 : long.TryParse(etag, NumberStyles.None, CultureInfo.InvariantCulture, out long revision) ? revision : Unreachable;
 }

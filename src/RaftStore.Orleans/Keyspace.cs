@@ -6,7 +6,8 @@ namespace RaftStore.Orleans;
 /// <summary>The keys below one prefix. Names are joined with slashes, and escaped so that different names never give the same key.</summary>
 internal readonly struct Keyspace(StoreBytes prefix)
 {
-    /// <summary>Longer names are replaced by their hash. So a key fits a 32 KiB request line, even if every byte is escaped here and in the URL.</summary>
+    /// <summary>Names longer than this are replaced by their hash. The limit ensures that a key fits in a 32 KiB HTTP request line, even if every byte is
+    /// escaped twice: in the key and in the URL.</summary>
     private const int MaxNameBytes = 512;
 
     public StoreBytes Prefix => prefix;
@@ -21,7 +22,7 @@ internal readonly struct Keyspace(StoreBytes prefix)
 
     public StoreBytes Key(StoreBytes name)
     {
-        // Latin-1 maps each byte to one character and back. "%%" marks a hash, because escaping never produces it.
+        // Latin-1 maps each byte to one character and back. A hashed name starts with "%%", which never occurs in an escaped name.
         string escaped = name.Length > MaxNameBytes
             ? "%%" + Convert.ToHexString(SHA256.HashData(name.Span))
             : Encoding.Latin1.GetString(name.Span).Replace("%", "%25", StringComparison.Ordinal).Replace("/", "%2F", StringComparison.Ordinal);

@@ -3,7 +3,7 @@ using Orleans.Messaging;
 
 namespace RaftStore.Orleans;
 
-/// <summary>Tells an Orleans client the gateways of the active silos. It only reads the membership table.</summary>
+/// <summary>Tells an Orleans client the gateways of the active silos. This provider reads the membership table, but never writes it.</summary>
 internal sealed class RaftStoreGatewayListProvider(RaftStoreMembershipTable table, GatewayOptions options) : IGatewayListProvider
 {
     public TimeSpan MaxStaleness => options.GatewayListRefreshPeriod;

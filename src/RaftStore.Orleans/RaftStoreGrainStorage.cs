@@ -6,7 +6,8 @@ namespace RaftStore.Orleans;
 
 /// <summary>The grain state of one service, at <c>state/SERVICE/GRAIN-TYPE/GRAIN-KEY/STATE-NAME</c>. The value is the serializer's output.</summary>
 /// <remarks><see cref="InconsistentStateException"/> always means that nothing was written. A write with an unknown outcome throws another exception and
-/// keeps the old ETag. If that write was in fact applied, the next write fails its ETag check, and Orleans reactivates the grain from the store.</remarks>
+/// keeps the old ETag. If a write with an unknown outcome was in fact applied, the next write fails its ETag check, and Orleans reactivates the grain from the
+/// store.</remarks>
 internal sealed class RaftStoreGrainStorage(
     IRaftStoreClient client, Keyspace keys, ClusterOptions cluster, IGrainStorageSerializer serializer, IActivatorProvider activators)
     : IGrainStorage, ILifecycleParticipant<ISiloLifecycle>
@@ -25,7 +26,7 @@ internal sealed class RaftStoreGrainStorage(
             return;
         }
 
-        // Deserialize before setting the ETag. Otherwise a grain that failed to read its state could overwrite that state.
+        // Deserialize before setting the ETag. If the ETag were set first, a grain that failed to read its state could overwrite that state.
         grainState.State = RunSerializer(key, () => serializer.Deserialize<T>(stored.Value.Memory));
         (grainState.ETag, grainState.RecordExists) = (ETags.Of(stored.ModRevision), true);
     }
@@ -66,7 +67,8 @@ internal sealed class RaftStoreGrainStorage(
     public Task ClearStateAsync<T>(string stateName, GrainId grainId, IGrainState<T> grainState) =>
         ClearStateAsync(stateName, grainId, grainState, CancellationToken.None);
 
-    /// <summary>Runs the serializer. Keeps only an exception's text, because Orleans cannot send its default serializer's exceptions to callers.</summary>
+    /// <summary>Runs the serializer. If the serializer throws, only the exception's text is kept, because Orleans cannot send the default serializer's
+    /// exceptions to callers.</summary>
     private static T RunSerializer<T>(StoreBytes key, Func<T> conversion)
     {
         try

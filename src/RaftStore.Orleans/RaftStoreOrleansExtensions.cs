@@ -11,9 +11,9 @@ using RaftStore.Orleans;
 
 namespace Orleans.Hosting;
 
-/// <summary>Adds RaftStore's providers to Orleans. They use the <see cref="IRaftStoreClient"/> of the host's services.</summary>
-/// <remarks>The host fails to start with <see cref="OrleansConfigurationException"/> if an option is invalid, the client is not registered, or the store
-/// does not let it read the provider's keys. Later failures throw <see cref="RaftStoreProviderException"/>.</remarks>
+/// <summary>Adds RaftStore's providers to Orleans. The providers use the <see cref="IRaftStoreClient"/> that is registered in the host's services.</summary>
+/// <remarks>The host fails to start with <see cref="OrleansConfigurationException"/> if an option is invalid, the client is not registered, or the client lacks
+/// permission to read the provider's keys. Later failures throw <see cref="RaftStoreProviderException"/>.</remarks>
 public static class RaftStoreOrleansExtensions
 {
     /// <summary>Keeps the cluster's membership table in RaftStore, below <c>orleans/clusters/SERVICE-ID/CLUSTER-ID/</c> by default.</summary>
@@ -24,7 +24,7 @@ public static class RaftStoreOrleansExtensions
         return builder;
     }
 
-    /// <summary>Finds the silos' gateways in the membership table. The client needs only the permission to read it.</summary>
+    /// <summary>Finds the silos' gateways in the membership table. The client needs only permission to read the membership table.</summary>
     public static IClientBuilder UseRaftStoreClustering(this IClientBuilder builder, Action<RaftStoreClusteringOptions>? configure = null)
     {
         ArgumentNullException.ThrowIfNull(builder);
@@ -46,7 +46,7 @@ public static class RaftStoreOrleansExtensions
         return builder;
     }
 
-    /// <summary>Adds the grain storage provider for state that names no provider. See <see cref="AddRaftStoreGrainStorage"/>.</summary>
+    /// <summary>Adds RaftStore as the default grain storage provider. See <see cref="AddRaftStoreGrainStorage"/>.</summary>
     public static ISiloBuilder AddRaftStoreGrainStorageAsDefault(this ISiloBuilder builder, Action<RaftStoreGrainStorageOptions>? configure = null) =>
         builder.AddRaftStoreGrainStorage(ProviderConstants.DEFAULT_STORAGE_PROVIDER_NAME, configure);
 

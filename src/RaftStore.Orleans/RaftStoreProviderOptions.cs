@@ -10,15 +10,15 @@ public abstract class RaftStoreProviderOptions
     {
     }
 
-    /// <summary>The start of every key; not empty. The default is <c>orleans/</c>. Providers may share a prefix.</summary>
+    /// <summary>The prefix of every key, which must not be empty. The default is <c>orleans/</c>. Providers may share a prefix.</summary>
     public string KeyPrefix { get; set; } = "orleans/";
 
     /// <summary>The key under which the <see cref="IRaftStoreClient"/> is registered. The default, null, selects the client without a key.
     /// In Orleans' configuration, this option is called <c>ServiceKey</c>.</summary>
     public object? ClientKey { get; set; }
 
-    /// <summary>Checks the options, and finds the client.</summary>
-    /// <param name="provider">What an error message calls the provider.</param>
+    /// <summary>Validates the options, and resolves the RaftStore client from the services.</summary>
+    /// <param name="provider">The provider's name, for use in error messages.</param>
     /// <exception cref="OrleansConfigurationException">The prefix is empty, or the client is not registered.</exception>
     internal (IRaftStoreClient Client, Keyspace Keys) Resolve(IServiceProvider services, string provider)
     {
@@ -40,7 +40,8 @@ public sealed class RaftStoreClusteringOptions : RaftStoreProviderOptions;
 /// <summary>The options of the reminder table.</summary>
 public sealed class RaftStoreReminderOptions : RaftStoreProviderOptions;
 
-/// <summary>The options of one grain storage provider. Its name is not part of the keys: providers with the same prefix share their data.</summary>
+/// <summary>The options of one grain storage provider. The provider's name is not part of the keys, so providers with the same prefix share their
+/// data.</summary>
 public sealed class RaftStoreGrainStorageOptions : RaftStoreProviderOptions, IStorageProviderSerializerOptions
 {
     /// <summary>Converts state to bytes. The default is the serializer that is registered under the provider's name, or else the silo's default.</summary>

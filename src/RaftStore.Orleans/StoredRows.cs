@@ -2,7 +2,8 @@ using System.Text.Json.Serialization;
 
 namespace RaftStore.Orleans;
 
-/// <summary>The stored form of a <see cref="MembershipEntry"/>. Silos of different versions read it, so fields may only be added.</summary>
+/// <summary>The stored form of a <see cref="MembershipEntry"/>. Silos of different versions read the same rows, so the only allowed change is to add a
+/// field.</summary>
 internal sealed record SiloRow(
     string Address, SiloStatus Status, int ProxyPort, string HostName, string SiloName, string? RoleName, int UpdateZone, int FaultZone,
     DateTime StartTime, DateTime IAmAliveTime, SuspectVote[] Suspects)
@@ -30,7 +31,7 @@ internal sealed record SiloRow(
 /// <summary>One silo's vote that another is dead.</summary>
 internal sealed record SuspectVote(string Silo, DateTime Time);
 
-/// <summary>The stored form of a <see cref="ReminderEntry"/>. A grain id is kept as bytes, because its text cannot always be parsed back.</summary>
+/// <summary>The stored form of a <see cref="ReminderEntry"/>. The grain id is stored as bytes, because the id's string form cannot always be parsed.</summary>
 internal sealed record ReminderRow(byte[] GrainType, byte[] GrainKey, string Name, DateTime StartAt, TimeSpan Period)
 {
     public static ReminderRow Of(ReminderEntry entry) =>

@@ -40,10 +40,10 @@ public readonly record struct ClusterId(ulong Value)
     public override string ToString() => Value.ToString("x16", CultureInfo.InvariantCulture);
 }
 
-/// <summary>An entry's index and the term of the leader that created it. Together they identify the whole log up to that entry (Log Matching Property, thesis
-/// §3.5).</summary>
-/// <param name="Index">1 for the first entry; 0 for the position before it.</param>
-/// <param name="Term">0 only at index 0.</param>
+/// <summary>An entry's index and the term of the leader that created it. Together, the index and the term identify the whole log up to that entry (Log Matching
+/// Property, thesis §3.5).</summary>
+/// <param name="Index">The log index: 1 for the first entry, and 0 for the position before it.</param>
+/// <param name="Term">The entry's term, which is 0 only at index 0.</param>
 public readonly record struct EntryId(long Index, long Term)
 {
     /// <summary>The position before the first entry.</summary>
@@ -57,7 +57,7 @@ public readonly record struct EntryId(long Index, long Term)
     public override string ToString() => string.Create(CultureInfo.InvariantCulture, $"{Index}/{Term}");
 }
 
-/// <summary>Figure 2's persistent state, except the log. Term and vote change together, atomically.</summary>
+/// <summary>The persistent state in Raft's Figure 2, except the log. Term and vote change together, atomically.</summary>
 /// <param name="Term">currentTerm: the latest term this node has seen; it never decreases.</param>
 /// <param name="VotedFor">The candidate that got this node's vote in <paramref name="Term"/>, or <see cref="NodeId.None"/>.</param>
 public readonly record struct HardState(long Term, NodeId VotedFor);

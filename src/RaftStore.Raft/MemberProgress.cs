@@ -1,7 +1,7 @@
 namespace RaftStore.Raft;
 
 /// <summary>What a leader knows about a member.</summary>
-/// <param name="Id">The member; the leader itself is included.</param>
+/// <param name="Id">The member's id, which may be the leader's own.</param>
 /// <param name="MatchIndex">The last entry known to be durable on the member.</param>
 /// <param name="State">How the leader sends entries to the member.</param>
 /// <param name="LastContactMs">Milliseconds since the member last responded; -1 if it never has, and 0 for the leader itself.</param>
@@ -12,7 +12,7 @@ public readonly record struct MemberProgress(NodeId Id, long MatchIndex, Progres
     /// <summary>The capacity that the member last reported.</summary>
     public Capacity Capacity { get; init; } = Capacity.Enough;
 
-    /// <summary>True for a read replica that gets no entries now, because it is silent, or short of memory or disk space.</summary>
+    /// <summary>True if replication to this read replica is suspended, because the replica does not respond or is short of memory or disk space.</summary>
     public bool IsSuspended { get; init; }
 }
 
@@ -22,7 +22,7 @@ public enum ProgressState
     /// <summary>The leader does not know where the logs agree: it sends one message at a time.</summary>
     Probe,
 
-    /// <summary>The logs agree: several messages are in flight.</summary>
+    /// <summary>The leader knows where the logs agree, so it keeps several messages in flight.</summary>
     Replicate,
 
     /// <summary>The follower needs entries that the log no longer has, so the leader sends a snapshot.</summary>

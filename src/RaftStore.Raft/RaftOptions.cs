@@ -31,7 +31,8 @@ public sealed class RaftOptions
     /// <summary>Bytes of applied entries kept in memory for followers that are behind. Older entries are read from the log on disk.</summary>
     public long CatchUpBytes { get; init; } = DefaultCatchUpBytes;
 
-    /// <summary>Bytes read from the log on disk at a time for a follower. The default takes a few milliseconds to read and send on a fast network.</summary>
+    /// <summary>Bytes read from the log on disk at a time for a follower. On a fast network, reading and sending the default amount takes a few
+    /// milliseconds.</summary>
     public int LogFetchBytes { get; init; } = 2 << 20;
 
     /// <summary>Maximum bytes of one AppendEntries message; a larger batch is sent in a message of its own.</summary>

@@ -58,8 +58,9 @@ public sealed class RaftStoreServer : IAsyncDisposable
 
     /// <summary>Completes when the server has stopped and has released its ports and its data directory. The server stops after <see cref="StopAsync"/>, or
     /// after the cluster has removed this node.</summary>
-    /// <remarks>After a fatal error, such as a <see cref="StorageIoException"/>, the task faults with that error. By then the node has stopped responding to
-    /// clients and peers, and no acknowledged write is lost. If the disk hangs, the data directory stays locked until the process ends.</remarks>
+    /// <remarks>After a fatal error, such as a <see cref="StorageIoException"/>, the task faults with that error. When the task faults, the node has already
+    /// stopped responding to clients and peers, and no acknowledged write is lost. If the disk hangs, the data directory stays locked until the process
+    /// ends.</remarks>
     public Task Completion { get; private set; } = Task.CompletedTask;
 
     /// <summary>The server's services.</summary>

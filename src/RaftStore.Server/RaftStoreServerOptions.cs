@@ -8,7 +8,7 @@ namespace RaftStore.Server;
 /// <c>RAFTSTORE_</c> environment variables or <c>appsettings.json</c>.</remarks>
 public sealed class RaftStoreServerOptions
 {
-    /// <summary>The node's data directory, created if it is missing (<c>--data</c>). One server at a time can use it.</summary>
+    /// <summary>The node's data directory, created if it is missing (<c>--data</c>). Only one server at a time can use the directory.</summary>
     public required string DataDirectory { get; init; }
 
     /// <summary>The node's name: 1 to 63 letters, digits, '.', '_' or '-' (<c>--name</c>). Required with several members; defaults to <c>n1</c>.</summary>

@@ -29,7 +29,7 @@ public static class SeedBatchRunner
         ulong done = 0;
         long virtualMs = 0;
 
-        // Limit the parallelism. Otherwise the thread pool would start more and more runs on a busy machine, and each run takes memory.
+        // Limit the parallelism. Without a limit, the thread pool would start more and more runs on a busy machine, and each run takes memory.
         ParallelOptions perCore = new() { MaxDegreeOfParallelism = Environment.ProcessorCount, CancellationToken = cancellationToken };
         Parallel.For((long)first, (long)(first + count), perCore, seed =>
         {

@@ -1,6 +1,6 @@
 namespace RaftStore.Simulation;
 
-/// <summary>Runs seeds one by one until one breaks a rule. It prints each seed before its run, so that the seed is known even if the process hangs or
+/// <summary>Runs seeds one by one until one breaks a rule. Each seed is printed before its run, so that the seed is known even if the process hangs or
 /// dies.</summary>
 public static class SeedRunner
 {

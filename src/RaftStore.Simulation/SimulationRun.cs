@@ -261,7 +261,7 @@ internal sealed class SimulationRun : SimulatedWorld
         }
     }
 
-    // Some machines stay broken in the second phase. The cluster must make progress without them.
+    // Some machines stay broken in the second phase. The cluster must make progress without the broken machines.
     private void Heal()
     {
         IReadOnlyList<SimulatedMachine> broken = _membership.Budget.DrawPermanentFailures();
@@ -289,7 +289,7 @@ internal sealed class SimulationRun : SimulatedWorld
             machine.Disk.CapacityBytes = long.MaxValue;
             if (machine.IsUp && machine.Disk.HasGivenUp)
             {
-                // A paused process may not have noticed the failed file system yet. It would exit at its next write, and nothing would restart it.
+                // A paused process may not have noticed the failed file system yet. The process would exit at its next write, and nothing would restart it.
                 machine.Kill("its file system has to be mounted again");
             }
 

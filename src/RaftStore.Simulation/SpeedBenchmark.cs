@@ -10,7 +10,8 @@ public static class SpeedBenchmark
     /// <summary>The default number of seeds for a measurement.</summary>
     public const ulong DefaultSeeds = 100;
 
-    /// <summary>Slightly above the target rate of 100, because a client that waits for a lost machine sends no requests.</summary>
+    /// <summary>The configured request rate. The rate is slightly above the target of 100 per second, because a client that waits for a lost machine sends no
+    /// requests.</summary>
     private const int OperationsPerSecond = 110;
 
     private const int Machines = 3;

@@ -21,8 +21,8 @@ public enum BootstrapPhase
 /// <param name="Node">This node's id in the cluster.</param>
 /// <param name="Name">This node's name.</param>
 /// <param name="State">Whether bootstrap is complete.</param>
-/// <param name="InitialMembers">The initial configuration, active until a snapshot or an entry replaces it. For a node that joined later, these are the members
-/// right after the node was added.</param>
+/// <param name="InitialMembers">The initial configuration, active until a snapshot or an entry replaces it. For a node that joined later, the initial
+/// configuration is the membership just after the node was added.</param>
 public sealed record NodeIdentity(ClusterId Cluster, NodeId Node, string Name, BootstrapPhase State, Configuration InitialMembers)
 {
     /// <summary>The instance id that this node sent in its join request; 0 for an initial member.</summary>
@@ -35,8 +35,8 @@ public sealed record NodeIdentity(ClusterId Cluster, NodeId Node, string Name, B
     public bool IsReadReplica => InitialMembers.IsReadReplica(Node);
 }
 
-/// <summary>A node's data directory, locked while this object exists. It holds <c>identity.json</c>, <c>LOCK</c>, <c>wal/</c> and <c>snapshots/</c>, and has
-/// mode 0700.</summary>
+/// <summary>A node's data directory, locked while this object exists. The directory holds <c>identity.json</c>, <c>LOCK</c>, <c>wal/</c> and <c>snapshots/</c>,
+/// and has mode 0700.</summary>
 public sealed class DataDirectory : IDisposable
 {
     private const string LockName = "LOCK";
@@ -48,7 +48,7 @@ public sealed class DataDirectory : IDisposable
     /// <summary>The length of the instance id file: sixteen digits and a line feed.</summary>
     private const int InstanceBytes = 17;
 
-    /// <summary>A freshly formatted ext4 volume contains this directory. It is ignored when checking whether the volume is empty.</summary>
+    /// <summary>A freshly formatted ext4 volume contains this directory. A volume with only <c>lost+found</c> counts as empty.</summary>
     private const string LostAndFound = "lost+found";
 
     /// <summary>Errors that mean a wrong path, not a broken disk.</summary>
@@ -97,10 +97,11 @@ public sealed class DataDirectory : IDisposable
     /// <summary>The node's identity; null while the directory is empty.</summary>
     public NodeIdentity? Identity { get; private set; }
 
-    /// <summary>The path for building a complete replacement of this data directory. Its contents are ignored until <see cref="CommitReplacement"/>.</summary>
+    /// <summary>The path for building a complete replacement of this data directory. Files under this path are ignored until
+    /// <see cref="CommitReplacement"/>.</summary>
     public string ReplacementPath => DurableFiles.Combine(Path, DirectoryReplacement.TemporaryName);
 
-    /// <summary>The directory that receives the old contents during a replacement. Its name contains the new cluster's id.</summary>
+    /// <summary>The directory that receives the old contents during a replacement. The directory's name contains the new cluster's id.</summary>
     public string ArchivePath(ClusterId replacement) => DirectoryReplacement.ArchivePath(Path, replacement);
 
     /// <summary>Removes whatever an earlier, unfinished attempt left under <see cref="ReplacementPath"/>.</summary>
@@ -129,8 +130,8 @@ public sealed class DataDirectory : IDisposable
     }
 
     /// <summary>Makes an identity durable.</summary>
-    /// <remarks>The log is created before bootstrap is marked complete, so a bootstrapped node without a log must have lost it. Such a node must not start,
-    /// because it could vote twice in a term.</remarks>
+    /// <remarks>The log is created before bootstrap is marked complete, so a bootstrapped node without a log must have lost it. A node that has lost its log
+    /// must not start, because it could vote twice in a term.</remarks>
     /// <exception cref="StorageIoException">It is not known whether the old identity or the new one is durable.</exception>
     public void WriteIdentity(NodeIdentity identity)
     {
@@ -173,7 +174,7 @@ public sealed class DataDirectory : IDisposable
     /// <inheritdoc/>
     public void Dispose() => _lock.Dispose();
 
-    /// <summary>Finds a component of the path that is a file instead of a directory. Null if there is none.</summary>
+    /// <summary>Finds a component of the path that is a file instead of a directory. Returns null if no component is a file.</summary>
     private static string? FindBlockingFile(IFileSystem files, string path)
     {
         for (string? rest = path.TrimEnd('/'); rest is { Length: > 0 }; rest = System.IO.Path.GetDirectoryName(rest))
@@ -228,7 +229,7 @@ public sealed class DataDirectory : IDisposable
         }
     }
 
-    // The checksum proves that the file is a renamed identity, and not a file of another program.
+    // A valid checksum proves that the "erasing" marker is a renamed identity.json, and not another program's file.
     private static bool IsErasing(IFileSystem files, string path) => DurableFiles.Combine(path, ErasingName) is var marker && files.FileExists(marker)
         && IdentityFile.Decode(marker, DurableFiles.ReadAll(files, marker, IdentityFile.MaxLengthBytes)) is not null;
 

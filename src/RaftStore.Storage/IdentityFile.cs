@@ -9,8 +9,8 @@ namespace RaftStore.Storage;
 
 /// <summary>Encodes <c>identity.json</c>. The file is readable JSON with a checksum, so that an edited or damaged file is not mistaken for another node's
 /// identity.</summary>
-/// <remarks> The last property is <c>"crc32c"</c>. Its value is a CRC-32C in eight hexadecimal digits, and covers everything before the comma that precedes the
-/// property. <c>FORMAT.md</c> has an example. </remarks>
+/// <remarks> The last property is <c>"crc32c"</c>. The checksum is a CRC-32C, written as eight hexadecimal digits. The checksum is computed over everything
+/// before the comma that precedes <c>"crc32c"</c>. <c>FORMAT.md</c> has an example. </remarks>
 internal static class IdentityFile
 {
     internal const string Name = "identity.json";

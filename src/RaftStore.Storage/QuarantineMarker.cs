@@ -18,7 +18,7 @@ public sealed class QuarantineMarker
     /// <summary>The file's name in the data directory.</summary>
     public const string Name = "quarantine.json";
 
-    /// <summary>Maximum length; a number, a flag and two hashes take 200 bytes.</summary>
+    /// <summary>The maximum length of the marker file. A normal marker takes about 200 bytes.</summary>
     private const int MaxLengthBytes = 4096;
 
     private static readonly JsonWriterOptions Layout = new() { Indented = true, NewLine = "\n" };
@@ -78,7 +78,7 @@ public sealed class QuarantineMarker
     }
 
     /// <summary>Removes the marker, durably.</summary>
-    /// <exception cref="StorageIoException">It is not known whether the next start will find the marker.</exception>
+    /// <exception cref="StorageIoException">The removal may not be durable, so the next start may still find the marker.</exception>
     public void Remove()
     {
         if (_files.FileExists(Path))

@@ -82,7 +82,7 @@ public sealed class RaftStoreTestCluster : IAsyncDisposable
         }
     }
 
-    /// <summary>Creates a client for all nodes. The cluster disposes of it at the end, unless you have done so.</summary>
+    /// <summary>Creates a client for all nodes. Disposing of the cluster also disposes of the client.</summary>
     /// <param name="configure">Changes the client's options; for example <see cref="RaftStoreTestLink.Attach"/>.</param>
     public RaftStoreClient CreateClient(Action<RaftStoreClientOptions>? configure = null)
     {
@@ -96,7 +96,7 @@ public sealed class RaftStoreTestCluster : IAsyncDisposable
         }
     }
 
-    /// <summary>The nodes of a zone. Pass them to <see cref="Partition"/>, or kill each of them, to lose the zone.</summary>
+    /// <summary>The nodes of a zone. To simulate a zone outage, kill the zone's nodes or pass them to <see cref="Partition"/>.</summary>
     public IReadOnlyList<RaftStoreTestNode> NodesIn(string zone) => [.. Nodes.Where(node => node.Zone == zone)];
 
     /// <summary>Creates a link, through which you can cut some clients off from the cluster.</summary>
@@ -176,7 +176,7 @@ public sealed class RaftStoreTestCluster : IAsyncDisposable
         }
     }
 
-    /// <summary>Serializes node starts and stops. This ensures that a partition is in effect on all running nodes before another node starts.</summary>
+    /// <summary>Serializes node starts and stops. A node starts only after any partition is in effect on all running nodes.</summary>
     internal async Task InTurnAsync(Func<Task> change)
     {
         await _turn.WaitAsync().ConfigureAwait(false);

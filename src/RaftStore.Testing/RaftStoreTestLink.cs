@@ -3,7 +3,8 @@ using RaftStore.Testing.Network;
 
 namespace RaftStore.Testing;
 
-/// <summary>The network between some clients and the cluster. Cut it to see how your code handles the loss of a lock or of leadership. Thread-safe.</summary>
+/// <summary>The network between some clients and the cluster. Cut the link to see how your code handles the loss of a lock or of leadership.
+/// Thread-safe.</summary>
 /// <remarks>An attached client uses the link for all connections, including those to nodes that it discovers later. Other clients are not affected.</remarks>
 public sealed class RaftStoreTestLink
 {

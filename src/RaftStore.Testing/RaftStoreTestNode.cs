@@ -9,7 +9,7 @@ using RaftStore.Testing.Network;
 
 namespace RaftStore.Testing;
 
-/// <summary>One node of a <see cref="RaftStoreTestCluster"/>. Its address and its data outlast a restart. Thread-safe.</summary>
+/// <summary>One node of a <see cref="RaftStoreTestCluster"/>. A node keeps its address and its data across restarts. Thread-safe.</summary>
 public sealed class RaftStoreTestNode
 {
     /// <summary>How long to wait for a node to confirm its leadership before trying the other nodes.</summary>
@@ -49,7 +49,7 @@ public sealed class RaftStoreTestNode
     /// <summary>Where the node serves RaftStore's HTTP API, etcd's API and the dashboard.</summary>
     public Uri Endpoint { get; }
 
-    /// <summary>False after the node was killed or stopped, until it restarts. A frozen node is running.</summary>
+    /// <summary>False after the node was killed or stopped, until it restarts. A frozen node counts as running.</summary>
     public bool IsRunning => _instance is { Server.Stopping.IsCancellationRequested: false };
 
     /// <summary>True once this node has applied the zone of every member.</summary>
@@ -74,8 +74,8 @@ public sealed class RaftStoreTestNode
         await StartAsync(CancellationToken.None).ConfigureAwait(false);
     });
 
-    /// <summary>Makes the node unresponsive, like a machine that hangs. It accepts connections and keeps them open, but nothing passes between it and its
-    /// clients or the other nodes. The node's timers keep running.</summary>
+    /// <summary>Makes the node unresponsive, like a machine that hangs. A frozen node accepts connections and keeps them open, but exchanges no data with
+    /// clients or other nodes. The node's timers keep running.</summary>
     /// <exception cref="InvalidOperationException">The node is down.</exception>
     public void Freeze()
     {

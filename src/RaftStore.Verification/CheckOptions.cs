@@ -3,8 +3,8 @@ namespace RaftStore.Verification;
 /// <summary>Limits for a check. A check that cannot finish within the limits reports that it gave up.</summary>
 public sealed record CheckOptions
 {
-    /// <summary>Maximum steps of the search for one key; each step linearizes an operation or backtracks. A search reaches the default limit in about a minute.
-    /// A correct history needs little more than one step per operation.</summary>
+    /// <summary>Maximum steps of the search for one key; each step linearizes an operation or backtracks. The default number of steps takes about a minute. A
+    /// correct history needs little more than one step per operation.</summary>
     public long MaxSteps { get; init; } = 200_000_000;
 
     /// <summary>Maximum bytes for the cache of visited search positions. The limit applies to one key's search at a time.</summary>

@@ -6,10 +6,10 @@ using RaftStore.Verification.Search;
 namespace RaftStore.Verification;
 
 /// <summary>Shrinks a failing history of one key as far as possible, so that people can see what is wrong.</summary>
-/// <remarks> A removed operation is treated as having an unknown outcome. So a removed read proves nothing, and a removed write may have taken effect at any
-/// time after it was sent, or never. Any order that explained the whole history would also explain the remaining operations. So if the remaining operations
-/// (the piece) are not linearizable, neither is the whole history. Shrinking has three steps. The first two cut operations from the end and then from the start
-/// of the history, as long as it still fails. The third removes groups of operations, halving the group size down to one. </remarks>
+/// <remarks> A removed operation is treated as having an unknown outcome. A removed read proves nothing, and a removed write may have taken effect at any time
+/// after it was sent, or never. Any order that explained the whole history would also explain the remaining operations. If the remaining operations (the piece)
+/// are not linearizable, neither is the whole history. Shrinking has three steps. Steps 1 and 2 cut operations from the end and from the start of the history,
+/// as long as the history still fails the check. Step 3 removes groups of operations, and halves the group size until it reaches one. </remarks>
 internal sealed class Shrinker(string key, CheckOptions options)
 {
     private readonly Stopwatch _clock = Stopwatch.StartNew();
@@ -62,7 +62,8 @@ internal sealed class Shrinker(string key, CheckOptions options)
         return byEnd[low..];
     }
 
-    /// <summary>Drops the revision floors if the history still fails without them. A floor is the highest revision seen before an operation was sent.</summary>
+    /// <summary>Drops the operations' lower bounds on revisions, if the history still fails the check without them. An operation's lower bound (floor) is the
+    /// highest revision seen before the operation was sent.</summary>
     private KeyEvent[] WithoutFloors(KeyEvent[] kept, KeyEvent[] all)
     {
         KeyEvent[] blank = [.. kept.Select(entry => entry with { Floor = RevisionLowerBound.None })];

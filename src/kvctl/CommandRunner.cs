@@ -100,7 +100,7 @@ internal static class CommandRunner
         {
             EnablePosixBundling = false,
 
-            // Without this, a value that begins with '@' would be read as a file name.
+            // Disable response files, so that a value that begins with '@' is not read as a file name.
             ResponseFileTokenReplacer = null,
         });
 

@@ -5,8 +5,8 @@ namespace RaftStore.Kvctl;
 /// <summary>Describes a parse error in one line, and suggests a correction.</summary>
 internal static class ParseErrors
 {
-    /// <summary>Maps commands and options of other tools to kvctl's names. A key such as "user passwd" applies only under the command named by its first
-    /// word.</summary>
+    /// <summary>Maps commands and options of other tools to kvctl's names. A two-word entry is limited to one command: "user passwd" applies only under
+    /// "user".</summary>
     private static readonly Dictionary<string, string> Synonyms = new(StringComparer.Ordinal)
     {
         ["endpoint"] = "status",
@@ -41,7 +41,7 @@ internal static class ParseErrors
         ["role revoke-permission"] = "set",
     };
 
-    /// <summary>Maps the range options of other tools' <c>get</c> to hints on what to use instead. kvctl's <c>get</c> reads only one key.</summary>
+    /// <summary>Hints for range options that the <c>get</c> command has in other tools. In kvctl, <c>get</c> reads only one key.</summary>
     private static readonly Dictionary<string, string> RangeHints = new(StringComparer.Ordinal)
     {
         ["--prefix"] = "to list the keys with a prefix, use kvctl list PREFIX",
@@ -85,7 +85,7 @@ internal static class ParseErrors
     public static bool IsBeforeCommand(ParseResult parsed) => parsed.UnmatchedTokens is [var word, ..]
         && parsed.Tokens.TakeWhile(token => token != parsed.CommandResult.IdentifierToken).Any(token => token.Value == word);
 
-    /// <summary>Finds a short option that belongs to another store's CLI. The parser may have mistaken the option for a key.</summary>
+    /// <summary>Finds a short option that belongs to another store's CLI. The parser may have taken an unknown option for a key argument.</summary>
     private static string? ForeignOption(ParseResult parsed) =>
         parsed.Tokens.FirstOrDefault(token => token.Value is ['-', not '-', ..] && Synonyms.ContainsKey(token.Value))?.Value;
 

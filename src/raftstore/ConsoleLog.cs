@@ -15,7 +15,7 @@ internal static partial class ConsoleLog
     /// <summary>Leaves HTML-sensitive characters such as angle brackets unescaped, so that the logs stay readable.</summary>
     private static readonly JavaScriptEncoder JsonEscaping = JavaScriptEncoder.UnsafeRelaxedJsonEscaping;
 
-    /// <summary>Creates the loggers. Disposing of the factory flushes them.</summary>
+    /// <summary>Creates the loggers. Disposing of the factory flushes the loggers.</summary>
     /// <param name="configurationFile">The path of <c>appsettings.json</c>, for log levels; the file may be missing.</param>
     /// <param name="isJson">True for one JSON object per line.</param>
     public static ILoggerFactory Create(string configurationFile, bool isJson) => LoggerFactory.Create(logging =>
@@ -51,10 +51,11 @@ internal static partial class ConsoleLog
         logging.AddFilter("Microsoft.AspNetCore.Server.Kestrel", LogLevel.Critical);
         logging.AddFilter("Microsoft.AspNetCore.Server.Kestrel.Http2", LogLevel.None);
 
-        // The gRPC library would log each refused call.
+        // Without this filter, the gRPC library would log each refused call.
         logging.AddFilter("Grpc", LogLevel.Critical);
 
-        // If this category logs anything, the framework creates an Activity and a scope for every request. The API logs failed requests itself.
+        // If any logging is enabled for the hosting diagnostics, ASP.NET Core creates an Activity and a scope for every request. The API logs failed requests
+        // itself.
         logging.AddFilter("Microsoft.AspNetCore.Hosting.Diagnostics", LogLevel.None);
         IConfiguration file = new ConfigurationBuilder().AddJsonFile(configurationFile, optional: true).Build();
         logging.AddConfiguration(file.GetSection(SettingSources.LoggingSection));
@@ -63,7 +64,7 @@ internal static partial class ConsoleLog
         logging.Services.Configure<LoggerFilterOptions>(filter => filter.CaptureScopes = false);
     });
 
-    /// <summary>Formats a fatal error like a line of the JSON log. Such an error bypasses the loggers, whose queue may be full or never flushed.</summary>
+    /// <summary>Formats a fatal error like a line of the JSON log. A fatal error bypasses the loggers, whose queue may be full or never flushed.</summary>
     public static string FatalAsJson(string message) => new JsonObject
     {
         ["Timestamp"] = DateTime.UtcNow.ToString(TimestampFormat, CultureInfo.InvariantCulture),

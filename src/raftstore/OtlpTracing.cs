@@ -59,7 +59,7 @@ internal static class OtlpTracing
             var (variable, unknown) => throw new SettingsException($"{variable} '{unknown}' must be {Grpc} or {Http}."),
         };
 
-        // As OTLP specifies, only the trace-specific variable holds a complete URL.
+        // As OTLP specifies, an HTTP endpoint gets /v1/traces appended unless it comes from the trace-specific variable.
         bool isComplete = protocol == Grpc || source == "OTEL_EXPORTER_OTLP_TRACES_ENDPOINT";
         return new CollectorEndpoint(isComplete ? url : new UriBuilder(url) { Path = url.AbsolutePath.TrimEnd('/') + "/v1/traces" }.Uri, protocol);
     }

@@ -4,10 +4,10 @@ using RaftStore.Node;
 
 namespace RaftStore.Daemon;
 
-/// <summary>Tunes a process that runs only one node. It forces a garbage collection before a snapshot is loaded, and chooses the threads' scheduling policy on
-/// Linux.</summary>
-/// <remarks>Under SCHED_BATCH a thread that wakes up does not preempt a running thread. If all cores are busy, the woken thread then handles several requests
-/// at once, which saves up to half of the CPU time. With a single client, preemption gives lower latency. See ADR 18.</remarks>
+/// <summary>Tunes a process that runs only one node. This class forces a garbage collection before a snapshot is loaded, and chooses the threads' scheduling
+/// policy on Linux.</summary>
+/// <remarks>Under SCHED_BATCH a thread that wakes up does not preempt a running thread. If all cores are busy, a woken thread has to wait, and then handles
+/// several requests at once. Batching requests saves up to half of the CPU time. With a single client, preemption gives lower latency. See ADR 18.</remarks>
 internal sealed partial class ProcessTuning : IProcessTuning
 {
     /// <summary>The machine counts as busy if it has fewer idle cores than this.</summary>
@@ -61,7 +61,7 @@ internal sealed partial class ProcessTuning : IProcessTuning
         }
         catch (Exception failure) when (failure is IOException or UnauthorizedAccessException)
         {
-            // Too many files are open. The next call tries again.
+            // Too many files are open. The next call tries again to set the scheduling policy.
         }
     }
 

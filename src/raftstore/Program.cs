@@ -10,8 +10,8 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Daemon;
 
-/// <summary>The <c>raftstore</c> program. It runs one <see cref="RaftStoreServer"/> and handles the process-level concerns: flags, signals, tuning and exit
-/// codes.</summary>
+/// <summary>The <c>raftstore</c> program. The program runs one <see cref="RaftStoreServer"/> and handles the process-level concerns: flags, signals, tuning and
+/// exit codes.</summary>
 internal static partial class Program
 {
     /// <summary>How long a dying process waits for its last line to be written.</summary>

@@ -4,7 +4,7 @@ using Microsoft.Extensions.Options;
 namespace RaftStore.Client.Hosting;
 
 /// <summary>Reads one client's configuration: <c>RaftStore:Client</c>, then <c>RaftStore:Client:NAME</c>, then <c>ConnectionStrings:NAME</c>.</summary>
-/// <remarks>The configuration binder would ignore a misspelt name, and would print a bad value that may be a secret.</remarks>
+/// <remarks>This class avoids the configuration binder, which ignores misspelt names and prints invalid values, even if they are secrets.</remarks>
 internal static class ClientConfigurationReader
 {
     private const string Path = "RaftStore:Client";
@@ -67,7 +67,7 @@ internal static class ClientConfigurationReader
 
     private static void Read<T>(IConfiguration configuration, string name, Dictionary<string, Action<T, string>> setters, T target)
     {
-        // Skip subsections, which configure individual clients. Keep arrays (of endpoints, for example), so that they are reported as errors.
+        // Skip subsections, which configure individual clients. Do not skip arrays (of endpoints, for example), because they must be reported as errors.
         IEnumerable<IConfigurationSection> shared = configuration.GetSection(Path).GetChildren()
             .Where(child => child.Value is not null || child.GetSection("0").Exists());
         foreach (IConfigurationSection entry in shared.Concat(configuration.GetSection($"{Path}:{name}").GetChildren()))

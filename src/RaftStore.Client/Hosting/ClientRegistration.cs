@@ -8,7 +8,7 @@ using OpenTelemetry.Trace;
 
 namespace RaftStore.Client.Hosting;
 
-/// <summary>One client in a service collection. Its options are named after its service key. This object validates them at startup.</summary>
+/// <summary>One client in a service collection. The client's options are named after its service key. This object validates those options at startup.</summary>
 /// <param name="Key">The service key; null for the default client.</param>
 /// <param name="ConnectionName">The name in the configuration; null if the options come from code.</param>
 internal sealed record ClientRegistration(string? Key, string? ConnectionName) : IValidateOptions<RaftStoreClientOptions>
@@ -17,7 +17,7 @@ internal sealed record ClientRegistration(string? Key, string? ConnectionName) :
 
     public void AddTo(IServiceCollection services, RaftStoreClientSettings settings, Action<RaftStoreClientOptions> configure)
     {
-        // Reject a duplicate key. The two clients' options would be merged, and one cluster would get the other's password.
+        // Reject a duplicate key. With the same key, two clients' options would be merged, and one cluster would get the other's password.
         if (services.Any(service => !service.IsKeyedService && service.ImplementationInstance is ClientRegistration other && other.Key == Key))
         {
             throw new InvalidOperationException(
@@ -47,7 +47,7 @@ internal sealed record ClientRegistration(string? Key, string? ConnectionName) :
                 tags: null));
         }
 
-        // These take effect only if the application adds the OpenTelemetry SDK.
+        // These registrations take effect only if the application adds the OpenTelemetry SDK.
         if (!settings.DisableTracing)
         {
             services.ConfigureOpenTelemetryTracerProvider(tracing => tracing.AddSource(RaftStoreTelemetry.Name));

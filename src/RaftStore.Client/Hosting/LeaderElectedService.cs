@@ -4,11 +4,12 @@ using Microsoft.Extensions.Logging;
 
 namespace RaftStore.Client.Hosting;
 
-/// <summary>Campaigns, and runs a new instance of the application's service in each term. It never resigns or campaigns while that service may run.</summary>
+/// <summary>Campaigns, and runs a new instance of the application's service in each term. This class never resigns or campaigns while the application's service
+/// may still be running.</summary>
 internal sealed class LeaderElectedService(
     string name, LeaderElectionOptions options, IServiceProvider services, Func<IServiceProvider, IHostedService> createService) : BackgroundService
 {
-    /// <summary>How often a service that does not stop is logged.</summary>
+    /// <summary>The interval between log messages about a service that fails to stop.</summary>
     private static readonly TimeSpan OverdueInterval = TimeSpan.FromSeconds(5);
 
     // The container disposes of services in reverse order of creation, so the client outlives this service.
@@ -19,7 +20,7 @@ internal sealed class LeaderElectedService(
     /// <summary>Cancelled when the host stops waiting for the service to stop. Never disposed of, because a term may outlast this object.</summary>
     private readonly CancellationTokenSource _hostGaveUp = new();
 
-    /// <summary>The current leadership; null unless the application's service may be running.</summary>
+    /// <summary>The current leadership; set only while the application's service may be running.</summary>
     private ILeadership? _active;
 
     public override async Task StopAsync(CancellationToken cancellationToken)
@@ -67,7 +68,7 @@ internal sealed class LeaderElectedService(
         LeaderLog.Elected(_log, name, leadership.Fence.Token);
         using CancellationTokenSource ended = CancellationTokenSource.CreateLinkedTokenSource(leadership.Lost, shutdown);
 
-        // A BackgroundService links its stopping token to the token of StartAsync. So losing leadership stops the service without this method's help.
+        // A BackgroundService links its stopping token to the token of StartAsync. Losing leadership therefore cancels the stopping token directly.
         using CancellationTokenSource abort = CancellationTokenSource.CreateLinkedTokenSource(leadership.Lost);
         using ITimer overdue = _time.CreateTimer(_ => LeaderLog.StopOverdue(_log, name), null, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
         using CancellationTokenRegistration arming = ended.Token.Register(() => overdue.Change(OverdueInterval, OverdueInterval));
@@ -118,7 +119,7 @@ internal sealed class LeaderElectedService(
             }
             catch (OperationCanceledException) when (IsOver())
             {
-                // This is how a service normally stops.
+                // A service normally stops by throwing OperationCanceledException.
             }
             catch (Exception e)
             {
@@ -152,7 +153,8 @@ internal sealed class LeaderElectedService(
         await Task.Delay(Timeout.Infinite, ended).ConfigureAwait(false);
     }
 
-    /// <summary>Lets the lease expire, which gives the process one TTL to exit. Otherwise the client's disposal would resign while the service runs.</summary>
+    /// <summary>Abandons the lease so that it expires, which gives the process one TTL to exit. Without this step, disposing of the client would resign while
+    /// the service is still running.</summary>
     private void GiveUp()
     {
         if (Interlocked.Exchange(ref _active, null) is { } leadership)

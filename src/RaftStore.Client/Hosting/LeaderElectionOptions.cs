@@ -8,15 +8,15 @@ public sealed class LeaderElectionOptions
     private const int MaxNameBytes = 1024;
     private const int MaxIdentityBytes = 900;
 
-    /// <summary>How long the other instances wait after the leader dies or is cut off; at least a second. The default is 10 seconds. With less than 3
-    /// seconds, this instance may lose its leadership when the cluster elects a new Raft leader.</summary>
+    /// <summary>How long the other instances wait before they take over from a leader that died or is cut off. The TTL must be at least one second. The default
+    /// is 10 seconds. With a TTL below 3 seconds, this instance may lose its leadership when the cluster elects a new Raft leader.</summary>
     public TimeSpan Ttl { get; set; } = TimeSpan.FromSeconds(10);
 
     /// <summary>How long this instance waits before it campaigns again, after the service or the campaign failed; 2 seconds by default.</summary>
     public TimeSpan RetryDelay { get; set; } = TimeSpan.FromSeconds(2);
 
     /// <summary>What operators and <see cref="IElectionClient.GetLeaderAsync"/> see while this instance leads; at most 900 bytes of UTF-8. The default is
-    /// <c>MACHINE:PID</c>. It need not be unique.</summary>
+    /// <c>MACHINE:PID</c>. The identity need not be unique.</summary>
     public string Identity { get; set; } = FormattableString.Invariant($"{Environment.MachineName}:{Environment.ProcessId}");
 
     /// <summary>The service key of the client; null for the default client.</summary>

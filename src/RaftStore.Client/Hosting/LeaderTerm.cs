@@ -1,6 +1,6 @@
 namespace RaftStore.Client.Hosting;
 
-/// <summary>The term in which a leader-elected service runs. The service and its scoped dependencies can take it in their constructors.</summary>
+/// <summary>The term in which a leader-elected service runs. The service and its scoped dependencies can take the term as a constructor parameter.</summary>
 public sealed class LeaderTerm
 {
     private ILockHandle? _leadership;
@@ -12,15 +12,15 @@ public sealed class LeaderTerm
     {
     }
 
-    /// <summary>Send this with every write. The store then refuses the writes of a former leader, even one whose process was paused. Each term has a higher
-    /// token, so other systems can check it too.</summary>
+    /// <summary>The fence to send with every write. The store then refuses the writes of a former leader, even one whose process was paused. The fencing token
+    /// increases with each term, so other systems can also use it to reject a former leader.</summary>
     public Fence Fence => Leadership.Fence;
 
-    /// <summary>The id of the term's lease. Keys written under it are deleted when the term ends.</summary>
+    /// <summary>The id of the term's lease. Keys attached to this lease are deleted when the term ends.</summary>
     public long Lease => Leadership.Lease;
 
-    /// <summary>Cancelled before another instance can become the leader. Read this property again before each action that cannot be fenced. Each read checks
-    /// the clock, so it detects expiry after a process pause sooner than the service's stopping token does.</summary>
+    /// <summary>Cancelled before another instance can become the leader. Read this property again before each action that cannot be fenced. Each read of this
+    /// property checks the clock. After a process pause, the property therefore detects expiry sooner than the service's stopping token does.</summary>
     public CancellationToken Lost => Leadership.Lost;
 
     private ILockHandle Leadership => _leadership ?? throw new InvalidOperationException(

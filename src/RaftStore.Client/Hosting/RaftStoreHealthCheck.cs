@@ -2,8 +2,8 @@ using Microsoft.Extensions.Diagnostics.HealthChecks;
 
 namespace RaftStore.Client.Hosting;
 
-/// <summary>Healthy if a majority confirms a read and all members are well, degraded if a member is not, and unhealthy if the read fails. Both requests need
-/// valid credentials, but no permission.</summary>
+/// <summary>Makes a linearizable read, and then lists the members. The result is unhealthy if the read fails. The result is degraded if a member has a problem
+/// or the members cannot be listed. Both requests need valid credentials, but no permission.</summary>
 internal sealed class RaftStoreHealthCheck(IRaftStoreClient client, TimeSpan timeout, TimeProvider time) : IHealthCheck
 {
     public async Task<HealthCheckResult> CheckHealthAsync(HealthCheckContext context, CancellationToken cancellationToken = default)

@@ -43,10 +43,10 @@ public static class RaftStoreServiceCollectionExtensions
         return services;
     }
 
-    /// <summary>Finds a registered client. It does not contact the cluster.</summary>
+    /// <summary>Finds a registered client. This method does not contact the cluster.</summary>
     /// <param name="services">The services.</param>
     /// <param name="key">The service key; null for the default client.</param>
-    /// <exception cref="InvalidOperationException">There is no such client. The message says how to register it.</exception>
+    /// <exception cref="InvalidOperationException">There is no such client. The message says how to register the client.</exception>
     public static IRaftStoreClient GetRaftStoreClient(this IServiceProvider services, object? key) =>
         (key is null ? services.GetService<IRaftStoreClient>() : services.GetKeyedService<IRaftStoreClient>(key)) ?? throw new InvalidOperationException(
             key is null ? "No RaftStore client is registered. Call AddRaftStoreClient."
@@ -55,13 +55,14 @@ public static class RaftStoreServiceCollectionExtensions
     /// <summary>Runs a hosted service on one instance of the application at a time: the one that wins the election. The host starts at once, even while the
     /// store is down.</summary>
     /// <remarks>
-    /// <para>Each term creates the service in a new scope. Inject the <see cref="LeaderTerm"/> into it, and send the term's fence with every write.</para>
-    /// <para>If leadership is lost, the service is told to stop 5% of the TTL before another instance can win, and this instance campaigns again. At
-    /// shutdown, the service is stopped and disposed of before this instance resigns.</para>
+    /// <para>Each term creates the service in a new scope. Inject the <see cref="LeaderTerm"/> into the service, and send the term's fence with every
+    /// write.</para>
+    /// <para>If leadership is lost, this instance tells the service to stop, and then campaigns again. The stop signal comes before another instance can win,
+    /// by a margin of 5% of the TTL. At shutdown, the service is stopped and disposed of before this instance resigns.</para>
     /// <para>If the service throws, this instance stops it, resigns, and campaigns again after a delay; the host keeps running. If the service just returns,
     /// this instance remains the leader. If the service ignores a request to stop, this instance logs errors, and neither resigns nor campaigns.</para>
     /// </remarks>
-    /// <typeparam name="TService">The service. Do not also add it with <c>AddHostedService</c>.</typeparam>
+    /// <typeparam name="TService">The service. Do not also register the service with <c>AddHostedService</c>.</typeparam>
     /// <param name="services">The services.</param>
     /// <param name="name">The election's name. The account needs permission to write the key with this name.</param>
     /// <param name="configure">Changes the TTL, the retry delay or the client.</param>

@@ -43,9 +43,9 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
     private string _loggedDetail = "";
     private long _loggedMs = long.MinValue;
 
-    /// <summary>Creates the client. It serves incoming requests immediately, but opens no connections until <see cref="Start"/>.</summary>
+    /// <summary>Creates the client. The client serves incoming requests immediately, but opens no connections until <see cref="Start"/>.</summary>
     /// <param name="self">This node; it may have no id yet.</param>
-    /// <param name="initialMembers">The initial members. If the cluster is already formed, pass its members.</param>
+    /// <param name="initialMembers">The initial members. If the cluster is already formed, pass the cluster's members.</param>
     /// <param name="identity">The identity on disk.</param>
     /// <param name="writeIdentity">Makes an identity durable.</param>
     /// <param name="addressesOf">Addresses to try for an initial member, the most likely first; at least one. Called before every attempt.</param>
@@ -65,7 +65,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
     /// <summary>The identity that this node presents to other nodes during the bootstrap.</summary>
     public PeerIdentity Self { get; }
 
-    /// <summary>What this node is waiting for, in one sentence. Any thread may read it.</summary>
+    /// <summary>What this node is waiting for, in one sentence. Any thread may read this property.</summary>
     public string Detail
     {
         get
@@ -77,7 +77,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
         }
     }
 
-    /// <summary>The other initial members. Empty unless at least one of them belongs to a formed cluster.</summary>
+    /// <summary>The other initial members. The list is empty unless at least one of these members belongs to a formed cluster.</summary>
     public IReadOnlyList<Member> OthersIfFormed
     {
         get
@@ -111,7 +111,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
         }
     }
 
-    /// <summary>Responds to an initial member until its requests stop. Blocks, so it runs on the connection's own thread.</summary>
+    /// <summary>Responds to an initial member until its requests stop. This method blocks, so it runs on the connection's own thread.</summary>
     /// <exception cref="HandshakeException">The message is not a status, or its sender differs from the node in the handshake.</exception>
     /// <exception cref="SocketException">The connection broke.</exception>
     public void Serve(PeerSocket socket, string sender)
@@ -303,7 +303,7 @@ internal sealed class BootstrapClient : IBootstrapHandler, IDisposable
     }
 
     /// <summary>Sends this node's status, receives the peer's status, and waits until it is time for the next exchange.</summary>
-    /// <returns>True after the last exchange, which tells the peer that this node has formed its cluster or is stopping.</returns>
+    /// <returns>True if this was the last exchange. The last exchange tells the peer that this node has formed its cluster or is stopping.</returns>
     private bool ExchangeOnce(PeerSocket socket, Member other)
     {
         byte[] frame;

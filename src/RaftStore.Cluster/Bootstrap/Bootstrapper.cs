@@ -35,7 +35,7 @@ internal sealed class Bootstrapper : IDisposable
     private ImmutableArray<string> _joinUrls;
     private bool _isStopped; // under _gate
 
-    /// <summary>Creates the bootstrapper. It opens no connections yet.</summary>
+    /// <summary>Creates the bootstrapper. No connections are opened yet.</summary>
     /// <param name="directory">The open data directory; the caller still owns it.</param>
     /// <param name="identity">The identity in the data directory; null if the directory is empty.</param>
     /// <param name="initialMembers">The list from <c>--cluster</c>, or this node alone.</param>
@@ -155,8 +155,8 @@ internal sealed class Bootstrapper : IDisposable
         ExpectsSender = Volatile.Read(ref _transport)?.Members.Learners.Any(learner => learner.Name == asker || learner.Name == address) == true,
     };
 
-    /// <summary>Waits until an operator adds this node to the other initial members' cluster, for example after a restore. Then joins that cluster. Runs only
-    /// while the data directory is empty.</summary>
+    /// <summary>Waits until an operator adds this node to the cluster that the other initial members have formed, for example after a restore. Then joins that
+    /// cluster. Runs only while the data directory is empty.</summary>
     private async Task WaitToBeAddedAsync()
     {
         while (!Volatile.Read(ref _isStopped) && _directory.Identity is null && !await JoinIfExpectedAsync())
@@ -165,8 +165,8 @@ internal sealed class Bootstrapper : IDisposable
         }
     }
 
-    /// <summary>Joins the formed cluster of the other initial members, if this node was added there as a learner. In this way, a node that uses
-    /// <c>--cluster</c> can rejoin after losing its disk.</summary>
+    /// <summary>Joins the formed cluster of the other initial members, if this node was added there as a learner. This method lets a node that uses
+    /// <c>--cluster</c> rejoin after losing its disk.</summary>
     /// <returns>True if this node joins.</returns>
     private async Task<bool> JoinIfExpectedAsync()
     {
@@ -199,7 +199,7 @@ internal sealed class Bootstrapper : IDisposable
         _state.IdentityWritten(identity);
     }
 
-    /// <summary>Carries out a step of the discovery. Nothing else changes <see cref="_bootstrap"/> after the start.</summary>
+    /// <summary>Carries out a step of the discovery. After startup, only this method changes <see cref="_bootstrap"/>.</summary>
     private void Conclude(DiscoveryStep step)
     {
         lock (_gate)

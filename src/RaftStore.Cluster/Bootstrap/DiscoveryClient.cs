@@ -5,8 +5,8 @@ using RaftStore.Cluster.Transport;
 
 namespace RaftStore.Cluster.Bootstrap;
 
-/// <summary>Repeatedly probes every address of a DNS name, on its own thread. The client first looks for initial members or a cluster to join, and later for
-/// members that have moved.</summary>
+/// <summary>Repeatedly probes every address of a DNS name, on its own thread. At first, the client looks for initial members or a cluster to join. Once this
+/// node has a cluster, the client looks for members that have moved.</summary>
 internal sealed class DiscoveryClient : IDisposable
 {
     /// <summary>Time between two rounds, in milliseconds. Random jitter shortens the pause by up to half, so that nodes do not probe at the same
@@ -55,7 +55,7 @@ internal sealed class DiscoveryClient : IDisposable
     /// <summary>The addresses found so far.</summary>
     public AddressBook Book { get; } = new();
 
-    /// <summary>The state of the search in one sentence. Any thread may read it.</summary>
+    /// <summary>The state of the search in one sentence. Any thread may read this property.</summary>
     public string Detail => _detail;
 
     /// <summary>Starts probing.</summary>
@@ -125,7 +125,7 @@ internal sealed class DiscoveryClient : IDisposable
             int jitterMs = Random.Shared.Next(PauseMs / 2);
             while (!_isStopped)
             {
-                // During the search, rounds run continuously. Afterwards, a round runs only on request.
+                // During the search, rounds run continuously. After the search, a round runs only on request.
                 bool isDue = _conclude is not null || _isWanted;
                 int pauseMs = _conclude is not null ? PauseMs - jitterMs : SettledPauseMs;
                 long leftMs = _lastRoundMs == long.MinValue ? 0 : _lastRoundMs + pauseMs - Environment.TickCount64;
@@ -171,7 +171,7 @@ internal sealed class DiscoveryClient : IDisposable
             thread.Start();
         }
 
-        // A probe has two timeouts: one to connect, and one for the response. It takes longer than both together only if a DNS lookup hangs.
+        // A probe has two timeouts: one to connect, and one for the response. A probe outlasts both timeouts only if a DNS lookup hangs.
         long deadlineMs = Environment.TickCount64 + (2 * ResponseTimeoutMs);
         foreach (Thread thread in threads)
         {

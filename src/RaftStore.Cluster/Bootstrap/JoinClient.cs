@@ -31,7 +31,7 @@ internal sealed class JoinClient : IDisposable
     private volatile string _detail = "asking the cluster to add this node";
 
     /// <summary>Creates the client. It sends nothing yet.</summary>
-    /// <param name="instance">The instance id of this node's data directory. It must already be durable.</param>
+    /// <param name="instance">The instance id of this node's data directory. The id must already be on disk.</param>
     /// <param name="urls">Returns the members' client addresses; called for every attempt.</param>
     /// <param name="credentials">This node's certificate and trusted CAs, for members that use TLS.</param>
     public JoinClient(ServerSettings settings, ulong instance, Func<IReadOnlyList<string>> urls, TlsCredentials? credentials, ILogger log)
@@ -59,7 +59,7 @@ internal sealed class JoinClient : IDisposable
         }
     }
 
-    /// <summary>What this node is waiting for, in one sentence. Any thread may read it.</summary>
+    /// <summary>What this node is waiting for, in one sentence. Any thread may read this property.</summary>
     public string Detail => _detail;
 
     /// <summary>Repeats the join request until the cluster accepts or permanently refuses it.</summary>
@@ -103,14 +103,16 @@ internal sealed class JoinClient : IDisposable
                 return Read(text);
             }
 
-            // Keep the detail of a "not ready" error out of this node's status. It may say that the other node is waiting for this one, which is confusing.
+            // Do not copy the text of a "not ready" error into this node's status. The text could confuse an operator by saying that the other node is waiting
+            // for this node.
             ProblemResponse? problem = ReadProblem(text);
             string reason = problem?.Type == ErrorTypes.NotReady ? "it is not in a cluster yet, or has no leader"
                 : problem?.Detail ?? $"it responded with status {(int)response.StatusCode}";
 
             if (response.StatusCode == HttpStatusCode.BadRequest && _sendsPlacement && !_settings.IsReadReplica)
             {
-                // Older builds reject the zone and the leader priority, so retry without them. This node publishes both once the cluster is upgraded.
+                // Older builds reject the zone and the leader priority, so retry without them. This node publishes its zone and priority once the cluster is
+                // upgraded.
                 _sendsPlacement = false;
                 return null;
             }

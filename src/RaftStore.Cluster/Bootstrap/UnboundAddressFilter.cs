@@ -5,7 +5,8 @@ using RaftStore.Cluster.Settings;
 namespace RaftStore.Cluster.Bootstrap;
 
 /// <summary>DNS lists a dual-stack node with an IPv4 and an IPv6 address, but the node may listen on only one of the two. The bootstrap would wait forever for
-/// a response from the unused address. So each node reports the addresses that it does not listen on, and the other nodes skip these addresses.</summary>
+/// a response from the address that the node does not listen on. To prevent this wait, each node reports its unused addresses, and the other nodes skip
+/// them.</summary>
 internal static class UnboundAddressFilter
 {
     private const int MaxCount = 32;

@@ -5,7 +5,7 @@ namespace RaftStore.Cluster.Faults;
 
 /// <summary>The fault applied to frames between this node and one peer, in one direction.</summary>
 /// <param name="Drops">True to drop the frames.</param>
-/// <param name="DelayMs">Delay of frames that are not dropped, in milliseconds. Their order stays the same.</param>
+/// <param name="DelayMs">Delay of frames that are not dropped, in milliseconds. Delayed frames keep their order.</param>
 internal readonly record struct PeerFault(bool Drops, int DelayMs)
 {
     /// <summary>True if frames are neither dropped nor delayed.</summary>
@@ -75,6 +75,6 @@ internal sealed record FaultPlan
 /// <param name="TickFactor">The clock's speed, from <see cref="NodeClock.MinFactor"/> to <see cref="NodeClock.MaxFactor"/>; null for no change.</param>
 internal sealed record FaultChange(IReadOnlyList<string> To, IReadOnlyList<string> From, PeerFault Fault, int? LogStallMs, double? TickFactor)
 {
-    /// <summary>The members whose connections are closed once. A reset does not become part of the plan.</summary>
+    /// <summary>The members whose connections are to be closed. Closing is a one-time action, so it is not stored in the fault plan.</summary>
     public IReadOnlyList<string> Reset { get; init; } = [];
 }

@@ -24,7 +24,7 @@ internal sealed class AddressPublisher : IDisposable
     private readonly ILogger _log;
     private readonly CancellationTokenSource _stop = new();
 
-    /// <summary>Creates the publisher. It does nothing until <see cref="Start"/> is called.</summary>
+    /// <summary>Creates the publisher. The publisher does nothing until <see cref="Start"/> is called.</summary>
     public AddressPublisher(Replica replica, NodeClock clock, PeerIdentity self, ILogger log)
     {
         _replica = replica;
@@ -54,7 +54,7 @@ internal sealed class AddressPublisher : IDisposable
         bool isClientNew = !string.Equals(entry.ClientAddress, self.ClientAddress, StringComparison.OrdinalIgnoreCase)
             && ClientUrl.TryParse(self.ClientAddress, out ClientUrl client) && client.Endpoint.Port != 0;
 
-        // An initial member's entry has no client address. Peers learn the client address from handshakes, so it need not be written to the log.
+        // An initial member's entry has no client address. Peers learn the client address from handshakes, so the address need not be written to the Raft log.
         bool isWorthIt = isPeerNew || (isClientNew && entry.ClientAddress.Length > 0);
         return isWorthIt ? new MemberUpdate(self.Id, isPeerNew ? self.PeerAddress : null, isClientNew ? self.ClientAddress : null, Instance: null) : null;
     }
@@ -95,7 +95,7 @@ internal sealed class AddressPublisher : IDisposable
 
                 AdminOutcome outcome = await _replica.ChangeMembershipAsync(change, _clock.NowMs + AttemptMs);
 
-                // After any of these results, the change may have been applied. The next iteration looks for it in the configuration.
+                // Each result below means that the change may have been applied. The next iteration checks whether the configuration has the change.
                 bool mayBeDone = outcome.Result is AdminResult.Done or AdminResult.Unchanged or AdminResult.Unknown or AdminResult.TimedOut
                     or AdminResult.NoLeader;
                 if (!mayBeDone && told != outcome.Result)

@@ -15,7 +15,7 @@ internal sealed record TimelineEvent(string Kind, long Term, NodeId Member, stri
 /// <summary>The latest elections and membership changes since this node started. One thread at a time writes; any thread may read.</summary>
 internal sealed class ClusterTimeline
 {
-    /// <summary>The number of events to keep. They take about 25 KiB, and cover several rolling restarts of a large cluster.</summary>
+    /// <summary>The number of events to keep. A full timeline takes about 25 KiB, and covers several rolling restarts of a large cluster.</summary>
     internal const int MaxEvents = 256;
 
     private TimelineEvent[] _events = [];
@@ -26,7 +26,7 @@ internal sealed class ClusterTimeline
 
     public void Add(TimelineEvent added) => Volatile.Write(ref _events, [.. _events.TakeLast(MaxEvents - 1), added]);
 
-    /// <summary>Records that this node has found a leader. If the term is unchanged, the event says that the leader was regained.</summary>
+    /// <summary>Records that this node has found a leader. If the term is unchanged, the recorded event is <c>leader-regained</c>.</summary>
     public void LeaderFound(long term, NodeId leader, string name) =>
         Add(_leader = new TimelineEvent(_leader?.Term == term ? "leader-regained" : "leader-elected", term, leader, name));
 

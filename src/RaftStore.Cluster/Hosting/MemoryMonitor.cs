@@ -31,8 +31,8 @@ internal sealed class MemoryMonitor : IDisposable
     private long _liveHeapBytes;
 
     /// <summary>Starts monitoring.</summary>
-    /// <param name="tuning">Null for an embedded server, because it shares its host's heap. If null, the monitor never forces a garbage collection, and
-    /// measures only the store's memory.</param>
+    /// <param name="tuning">Null for an embedded server, which shares the heap of the host application. If null, the monitor never forces a garbage collection,
+    /// and measures only the store's memory.</param>
     public MemoryMonitor(Replica replica, MemoryBudget budget, IProcessTuning? tuning, ILogger log)
     {
         (_replica, _budget, _tuning, _log) = (replica, budget, tuning, log);

@@ -114,7 +114,7 @@ internal sealed class NodeHost : IAsyncDisposable
     /// <summary>Cancelled when the server begins to shut down. The node may still be serving its last requests.</summary>
     public CancellationToken Stopping => _shutdown.Token;
 
-    /// <summary>Cancelled by a fatal error. All client connections must then be aborted.</summary>
+    /// <summary>Cancelled by a fatal error. After a fatal error, all client connections must be aborted.</summary>
     public CancellationToken Failed => _failed.Token;
 
     /// <summary>The node's clock. All deadlines passed to the node refer to this clock.</summary>
@@ -398,7 +398,8 @@ internal sealed class NodeHost : IAsyncDisposable
 
         if (_settings.IsReadReplica)
         {
-            // Do not rejoin if this replica applied its own removal. It was still in contact with the leader, so an operator must have removed it.
+            // Do not rejoin if this replica applied its own removal. A replica that applied its removal was still in contact with the leader, so the removal
+            // must have come from an operator.
             WantsToRejoin = Replica?.Status.IsRemoved != true && !Stopping.IsCancellationRequested;
             NodeLog.ReadReplicaRemoved(_log, source, WantsToRejoin ? "joins again" : "stops");
         }
@@ -496,7 +497,7 @@ internal sealed class NodeHost : IAsyncDisposable
         }
     }
 
-    /// <summary>The configuration with client addresses filled in. It is rebuilt when the configuration or an address changes.</summary>
+    /// <summary>The configuration with client addresses filled in. The view is rebuilt when the configuration or an address changes.</summary>
     private sealed class MembersView
     {
         private readonly Configuration _configuration;

@@ -52,8 +52,8 @@ internal sealed class RunningNode : IDisposable
     /// <summary>The connections to the node's peers.</summary>
     public PeerTransport Transport { get; }
 
-    /// <summary>True if this read replica has not yet applied the entry that added it to the cluster. Until then its state is too stale for clients, and may
-    /// not even contain the cluster's users.</summary>
+    /// <summary>True if this read replica has not yet applied the entry that added it to the cluster. A new replica's state is too stale for
+    /// clients, and may not even contain the cluster's users.</summary>
     public bool IsNewReadReplica => Transport.Self.IsReadReplica && Replica.Status.AppliedConfiguration is var applied
         && (ReferenceEquals(applied, Identity.InitialMembers) || applied.NextId <= Identity.Node);
 
@@ -64,7 +64,8 @@ internal sealed class RunningNode : IDisposable
     /// <param name="dependencies">What the node needs from its host.</param>
     /// <param name="progress">Receives the progress of recovery.</param>
     /// <param name="onFatal">Called once if the node fails.</param>
-    /// <param name="onRemoved">Called, possibly repeatedly, when this node learns of its removal. The argument names the source of the information.</param>
+    /// <param name="onRemoved">Called, possibly repeatedly, when this node learns of its removal. The argument says how the node learned of the
+    /// removal.</param>
     /// <exception cref="DataDirectoryException">The data directory is corrupt.</exception>
     public static RunningNode Start(
         ServerSettings settings, IFileSystem files, DataDirectory directory, NodeIdentity identity, Func<string, IReadOnlyList<string>> findMoved,

@@ -18,7 +18,7 @@ internal sealed class StartupProgress(ILogger log)
 
     public bool IsAbandoned => _isAbandoned;
 
-    /// <summary>Ends the startup at its next step.</summary>
+    /// <summary>Cancels the startup the next time that it reports progress.</summary>
     public void Abandon() => _isAbandoned = true;
 
     /// <summary>Records progress. Called by the starting thread.</summary>

@@ -13,7 +13,8 @@ internal sealed class StatusLogger : IDisposable
 {
     private const int IntervalMs = 100;
 
-    /// <summary>Polls to wait before logging that the rules version is too old for zones and leader priorities. A new cluster upgrades much sooner.</summary>
+    /// <summary>The number of polls to wait before logging that the rules version is too old for zones and leader priorities. A new cluster raises its rules
+    /// version well within this time.</summary>
     private const int UpgradePolls = 50;
 
     private readonly Replica _replica;
@@ -32,7 +33,7 @@ internal sealed class StatusLogger : IDisposable
 
     /// <summary>Starts polling.</summary>
     /// <param name="nameOf">Returns a peer's name from its connections, or null. A new leader may not be in this node's configuration yet.</param>
-    /// <param name="onRemoved">Called when this node learns of its removal from the cluster; the argument names the source of the information.</param>
+    /// <param name="onRemoved">Called when this node learns of its removal from the cluster; the argument says how the node learned of the removal.</param>
     public StatusLogger(Replica replica, Func<NodeId, string?> nameOf, ServerSettings settings, ILogger log, Action<string> onRemoved)
     {
         _replica = replica;

@@ -1,7 +1,8 @@
 namespace RaftStore.Cluster.Limits;
 
 /// <summary>Divides a node's memory, <c>--max-memory</c>, among everything that can grow. <c>docs/capacity.md</c> has the same table for operators.</summary>
-/// <remarks>The store's share is guaranteed. A small budget overcommits the other shares, which are rarely all full at once.</remarks>
+/// <remarks>The store always gets its full share of the memory. With a small budget, the other shares add up to more than the remaining memory, but they are
+/// rarely all full at once.</remarks>
 /// <param name="totalBytes">The whole budget.</param>
 internal sealed class MemoryBudget(long totalBytes)
 {
@@ -11,7 +12,7 @@ internal sealed class MemoryBudget(long totalBytes)
     /// <summary>An upper bound on the size of a command, in bytes.</summary>
     private const long CommandBytes = 20 << 20;
 
-    /// <summary>The default for <c>--max-memory</c>, in bytes: the runtime's heap limit. In a container, that limit defaults to three quarters of the
+    /// <summary>The default for <c>--max-memory</c>, in bytes: the runtime's heap limit. In a container, the heap limit defaults to three quarters of the
     /// container's memory. Without a heap limit or a container, the default is the machine's memory.</summary>
     public static long DefaultBytes => GC.GetGCMemoryInfo().TotalAvailableMemoryBytes;
 
@@ -35,15 +36,15 @@ internal sealed class MemoryBudget(long totalBytes)
     /// <summary>The memory for requests that wait in the fair queues, in bytes. The limit applies to each priority level separately.</summary>
     public long FairQueueBytes => Math.Clamp(totalBytes / 16, CommandBytes, 96 << 20);
 
-    /// <summary>Limits the memory of large gRPC requests, from their arrival until their response. One connection may take 7/8 of this share, because an
+    /// <summary>Limits the memory of large gRPC requests, from their arrival until their response. One connection may take 7/8 of this memory, because an
     /// application may send all its puts over one connection.</summary>
     public MemoryLimiter Requests { get; } = new(totalBytes / 8) { ThresholdFactor = 7 };
 
     /// <summary>Limits the memory of large responses that clients have not read yet.</summary>
     public MemoryLimiter Responses { get; } = new(totalBytes / 16);
 
-    /// <summary>Limits the memory of changes that watches read from history. The stall timeout is long, because a watch may hold a permit from this limiter
-    /// while it waits for one from <see cref="Responses"/>.</summary>
+    /// <summary>Limits the memory of changes that watches read from history. The stall timeout is long, because a watch may hold its permit here while waiting
+    /// for a second permit from <see cref="Responses"/>.</summary>
     public MemoryLimiter Watches { get; } = new(totalBytes / 16, stallTimeoutMs: 20_000);
 
     /// <summary>The memory for new changes that are queued for slow watches, in bytes.</summary>

@@ -1,26 +1,28 @@
 namespace RaftStore.Cluster.Limits;
 
-/// <summary>An owner of permits. The permits stay in use until the owner's client reads the data.</summary>
+/// <summary>An owner of permits. An owner holds its permits until its client has read the data.</summary>
 internal interface IEvictable
 {
     /// <summary>How many bytes have been sent to the owner's client so far.</summary>
     long SentBytes { get; }
 
-    /// <summary>Closes the connection, so that its permits are released. Must not block.</summary>
+    /// <summary>Closes the owner's connection, which releases the owner's permits. Must not block.</summary>
     void Evict();
 }
 
 /// <summary>One share of the <see cref="MemoryBudget"/>. Code that is about to hold memory for a client acquires a permit first. Thread-safe.</summary>
-/// <remarks>An owner, such as a connection, gets another permit only if it holds fewer bytes than are still free (the dynamic threshold of Choudhury and Hahne,
-/// 1998). A permit above a quarter of the capacity does not count against the capacity, but only one owner at a time may hold such permits. A stalled owner is
-/// evicted if other owners are waiting.</remarks>
-/// <param name="capacityBytes">The size of the share.</param>
-/// <param name="stallTimeoutMs">How long an <see cref="IEvictable"/> may take to send <see cref="MinProgressBytes"/> while other owners wait.</param>
+/// <remarks>An owner, such as a connection, gets another permit only while the bytes that it holds are less than the limiter's free bytes. This rule is the
+/// dynamic threshold of Choudhury and Hahne (1998). Permits larger than a quarter of the capacity are not counted against the capacity. Only one owner at a
+/// time may hold such large permits. A stalled owner is evicted if other owners are waiting.</remarks>
+/// <param name="capacityBytes">The memory that this limiter manages, in bytes.</param>
+/// <param name="stallTimeoutMs">While other owners wait, an <see cref="IEvictable"/> counts as stalled unless it sends <see cref="MinProgressBytes"/> within
+/// this time.</param>
 internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 3000)
 {
     private const int MinProgressBytes = 64 << 10;
 
-    /// <summary>The stall timeout, as a number of periodic checks. With clock time, a pause of this process would cause evictions.</summary>
+    /// <summary>The stall timeout, as a number of periodic checks. The timeout counts checks instead of elapsed time, so that a pause of this process does not
+    /// cause evictions.</summary>
     private const int MaxStalledSweeps = 6;
 
     private readonly Lock _gate = new();
@@ -31,13 +33,13 @@ internal sealed class MemoryLimiter(long capacityBytes, int stallTimeoutMs = 300
     private object? _largeOwner;
     private long _nextSweepMs;
 
-    /// <summary>The size of the share, in bytes.</summary>
+    /// <summary>The memory that this limiter manages, in bytes.</summary>
     public long CapacityBytes => capacityBytes;
 
-    /// <summary>Scales the limit per owner, which is the free bytes multiplied by this factor.</summary>
+    /// <summary>The limit for each owner is the number of free bytes multiplied by this factor.</summary>
     public int ThresholdFactor { get; init; } = 1;
 
-    /// <summary>The largest permit, in bytes. It is large enough for two values of the maximum size (a new and a previous value), in any encoding.</summary>
+    /// <summary>The largest permit, in bytes. The largest permit fits two values of the maximum size (a new and a previous value), in any encoding.</summary>
     public long MaxPermitBytes => Math.Max(2 * capacityBytes, 68 << 20);
 
     /// <summary>The total size of all granted permits, in bytes.</summary>

@@ -9,7 +9,7 @@ public sealed class SettingsException(string message) : Exception(message);
 
 /// <summary>Describes a flag for the parser, the help and the reference page.</summary>
 /// <param name="Name">The flag without its dashes, which is also its key in <c>appsettings.json</c>.</param>
-/// <param name="Placeholder">Stands for the value in the help; empty for a switch.</param>
+/// <param name="Placeholder">The word that represents the flag's value in the help text; empty if the flag takes no value.</param>
 /// <param name="Range">The allowed values; empty if <paramref name="Description"/> already explains them.</param>
 internal sealed record FlagDefinition(string Name, string Placeholder, string Description, string Default, string Range = "")
 {
@@ -117,7 +117,7 @@ internal sealed class FlagSet
         _ => throw Invalid(name, "must be true or false."),
     };
 
-    /// <summary>Declares a flag whose value is one of several words. The first word is the default.</summary>
+    /// <summary>Declares a flag whose value is one of several words. The first choice is the default.</summary>
     public string Choice(string name, string[] choices, string description)
     {
         string choice = Text(name, string.Join('|', choices), description, choices[0]) ?? choices[0];

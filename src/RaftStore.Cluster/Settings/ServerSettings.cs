@@ -5,14 +5,15 @@ using RaftStore.Kv;
 namespace RaftStore.Cluster.Settings;
 
 /// <summary>The server's settings. Each row declares one flag: its name, default, range and help. To add a flag, add a row.</summary>
-/// <remarks>Get the settings from <see cref="SettingsLoader.Load"/>. That method validates flag combinations and fills in dependent defaults.</remarks>
+/// <remarks>Get the settings from <see cref="SettingsLoader.Load"/>. The loader validates flag combinations and fills in dependent defaults.</remarks>
 /// <param name="Flags">The values that were given.</param>
 internal sealed record ServerSettings(FlagSet Flags)
 {
-    /// <summary>The maximum number of initial members. In a larger cluster, each write would need more than eight acknowledgements.</summary>
+    /// <summary>The maximum number of initial members. With more than 15 voters, each write would need more than eight acknowledgements.</summary>
     public const int MaxInitialMembers = 15;
 
-    /// <summary>The largest leader priority; its negation is the smallest. Only the order of priorities matters.</summary>
+    /// <summary>The largest leader priority; its negation is the smallest. Priorities are only compared with each other, so the exact numbers do not
+    /// matter.</summary>
     public const int MaxLeaderPriority = Million;
 
     private const int Second = 1000, Minute = 60 * Second, Hour = 60 * Minute, Million = 1_000_000;
@@ -213,7 +214,7 @@ internal sealed record ServerSettings(FlagSet Flags)
         "Serves /v1/faults: anyone who reaches --listen can make this node lose or delay messages, stall its log or skew its clock. Also needs --insecure "
         + "if --listen is not on loopback.");
 
-    /// <summary>The members in <c>--cluster</c>, sorted by name. Without that flag, the list holds only this node.</summary>
+    /// <summary>The members in <c>--cluster</c>, sorted by name. Without <c>--cluster</c>, the list holds only this node.</summary>
     public ImmutableArray<InitialMember> InitialMembers { get; init; } = [];
 
     /// <summary>True if <c>--cluster</c> was given.</summary>

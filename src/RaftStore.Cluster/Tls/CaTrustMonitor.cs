@@ -3,7 +3,8 @@ using System.Security.Cryptography.X509Certificates;
 namespace RaftStore.Cluster.Tls;
 
 /// <summary>Notifies open connections when the remote certificate's CA is no longer trusted. Thread-safe.</summary>
-/// <param name="grace">How long a connection stays open after its CA is removed. An operator needs this time to replace the certificates on every node.</param>
+/// <param name="grace">How long a connection stays open after its CA is removed from the trusted CAs. The grace period gives an operator time to replace the
+/// certificates on every node.</param>
 internal sealed class CaTrustMonitor(TimeSpan grace)
 {
     private readonly Lock _gate = new();

@@ -48,7 +48,7 @@ internal static class CertificateChecks
     }
 
     /// <summary>Lists why clients would refuse these credentials. Each reason is a phrase without a subject, such as "is self-signed".</summary>
-    /// <param name="current">The credentials in use; null at startup. Clients are assumed to trust the CA that issued them.</param>
+    /// <param name="current">The credentials in use; null at startup. Clients are assumed to trust the CA that issued the current credentials.</param>
     public static IEnumerable<string> ForClients(TlsCredentials credentials, TlsCredentials? current, ServerSettings settings)
     {
         X509Certificate2 own = credentials.Certificate.TargetCertificate;

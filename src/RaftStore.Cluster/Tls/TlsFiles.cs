@@ -82,7 +82,8 @@ internal sealed class TlsFiles : IDisposable
             TlsCredentials next = TlsCredentials.Read(now.Item1, now.Item2, now.Item3);
             CheckDates(next);
 
-            // Ignore validation errors that the old certificate also has. Such errors may be harmless, such as a host name that no client uses.
+            // Ignore validation errors that the old certificate also has. An existing error may be harmless, such as a mismatch for a host name that no client
+            // uses.
             if (_findFaults(next, Current).Except(_findFaults(Current, null)).FirstOrDefault() is { } fault)
             {
                 throw new CryptographicException($"It {fault}");

@@ -34,7 +34,8 @@ public static class TrustAnchors
         }
     }
 
-    /// <summary>The validation errors of a chain built with <see cref="PolicyFor"/>. The chain may end with, or pass through, any trusted CA.</summary>
+    /// <summary>The validation errors of a chain built with <see cref="PolicyFor"/>. A trusted CA may be either the root of the chain or an
+    /// intermediate.</summary>
     public static X509ChainStatusFlags FaultsOf(X509Chain? chain)
     {
         const X509ChainStatusFlags Unknown = X509ChainStatusFlags.PartialChain | X509ChainStatusFlags.UntrustedRoot;

@@ -29,6 +29,6 @@ internal sealed class Backoff
         return delayMs - (int)(delayMs / 2 * _draw());
     }
 
-    /// <summary>Resets the wait to the minimum. Call it after a successful connection.</summary>
+    /// <summary>Resets the wait to the minimum. Call this method after a successful connection.</summary>
     public void Reset() => _nextMs = _minMs;
 }

@@ -3,10 +3,11 @@ using RaftStore.Node.Messages;
 namespace RaftStore.Cluster.Transport;
 
 /// <summary>Checks that a certificate belongs to a member. This node's own member list is not enough, because the leader may have joined while this node was
-/// down. So the check also asks the known members for their member lists. Thread-safe; calls block.</summary>
+/// down. The check therefore also asks the known members for their member lists. Thread-safe; calls block.</summary>
 internal sealed class MemberCertificateCheck(PeerTransport transport, PeerSockets sockets, PeerLimits limits)
 {
-    /// <summary>The maximum response size. The limit fits <see cref="ConfigurationCodec.MaxMembers"/> members with the longest names and addresses.</summary>
+    /// <summary>The maximum response size. The limit leaves room for <see cref="ConfigurationCodec.MaxMembers"/> members with the longest names and
+    /// addresses.</summary>
     public const int MaxResponseBytes = 4 << 20;
 
     private readonly Lock _asking = new();
@@ -24,7 +25,7 @@ internal sealed class MemberCertificateCheck(PeerTransport transport, PeerSocket
             return true;
         }
 
-        // All waiting connections share one round of probes, so a flood of connections cannot cause extra probes or starve a real member.
+        // All waiting connections share one round of probes. A flood of connections therefore causes no extra probes, and cannot starve a real member.
         if (_asking.TryEnter(limits.ConnectTimeoutMs))
         {
             try
@@ -52,7 +53,7 @@ internal sealed class MemberCertificateCheck(PeerTransport transport, PeerSocket
             IEnumerable<Member> others = transport.Newest.Members.Where(member => member.Id != transport.Self.Id && !member.IsReadReplica);
             _heard = [.. others.SelectMany(member => transport.AddressesOf(member).Select(address => Ask(member, address)).OfType<Configuration>().Take(1))];
 
-            // If the probes are slow, the waiting member's handshake may time out. Cache the responses until that member has retried.
+            // If the probes are slow, the waiting member's handshake may time out. Cache the probe responses long enough for the member to retry its handshake.
             _nextRoundMs = Environment.TickCount64 + (2 * limits.RedialMaxMs);
         }
     }

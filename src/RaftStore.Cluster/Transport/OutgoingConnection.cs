@@ -4,7 +4,7 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>One channel to one peer. Its own thread connects, performs the handshake, sends queued frames, and reconnects when the connection is lost.
+/// <summary>One channel to one peer. A dedicated thread connects, performs the handshake, sends queued frames, and reconnects when the connection is lost.
 /// <see cref="Send"/> never blocks.</summary>
 /// <remarks> If nothing is queued, the caller's thread sends a short frame directly. Any bytes that the kernel does not accept at once are queued. A direct
 /// send saves a thread wake-up. All other frames are queued, and the channel's thread sends them in batches. Measured on two cores, a round trip of 300 bytes
@@ -55,7 +55,7 @@ internal sealed class OutgoingConnection : IDisposable
         _thread = new Thread(Run, maxStackSize: 256 << 10) { IsBackground = true, Name = $"to {peer.Name} {channel}" };
     }
 
-    /// <summary>The IP address and port at which the peer last accepted this channel; null if it never has. Any thread may read it.</summary>
+    /// <summary>The IP address and port at which the peer last accepted this channel; null if it never has. Any thread may read this property.</summary>
     public string? LastAddress { get => Volatile.Read(ref field); private set => Volatile.Write(ref field, value); }
 
     public void Start() => _thread.Start();
@@ -169,7 +169,7 @@ internal sealed class OutgoingConnection : IDisposable
             long connectedMs = Environment.TickCount64;
             string why = SendUntilLost(ref socket, address);
 
-            // Always reset the control channel's backoff. Otherwise a few broken connections could delay heartbeats for an election timeout.
+            // Always reset the control channel's backoff. Without the reset, a few broken connections could delay heartbeats for an election timeout.
             if (_channel == PeerChannel.Control || Environment.TickCount64 - connectedMs > _limits.RedialMaxMs)
             {
                 delay.Reset();
@@ -268,7 +268,7 @@ internal sealed class OutgoingConnection : IDisposable
     }
 
     /// <summary>Sends until the queue is empty. No other thread sends meanwhile, because <see cref="_isSending"/> is set.</summary>
-    /// <param name="staysSending">True to leave <see cref="_isSending"/> set afterwards, so that other threads still cannot send.</param>
+    /// <param name="staysSending">True to leave <see cref="_isSending"/> set afterwards, which keeps other threads from sending.</param>
     /// <returns>Why the connection ended, or null.</returns>
     private string? Drain(PeerSocket socket, bool staysSending = false)
     {
@@ -331,8 +331,8 @@ internal sealed class OutgoingConnection : IDisposable
         }
     }
 
-    /// <summary>Waits for the reconnect backoff. If the peer is known to be alive, the wait ends early, but never before the minimum backoff. Otherwise two
-    /// nodes that close each other's connections would reconnect in a tight loop.</summary>
+    /// <summary>Waits for the reconnect backoff. If the peer is known to be alive, the wait ends early, but never before the minimum backoff. The minimum keeps
+    /// two nodes that close each other's connections from reconnecting in a tight loop.</summary>
     private void WaitToRedial(int delayMs)
     {
         long startMs = Environment.TickCount64;

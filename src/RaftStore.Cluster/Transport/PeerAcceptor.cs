@@ -31,13 +31,13 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
     /// <inheritdoc cref="HandshakeResponse.Incarnation"/>
     public ulong Incarnation { get; init; }
 
-    /// <summary>Passes bootstrap connections to this handler from now on. Until then, initial members get a retryable refusal.</summary>
+    /// <summary>Passes bootstrap connections to this handler from now on. Before this call, initial members get a retryable refusal.</summary>
     public void Open(IBootstrapHandler bootstrap) => Volatile.Write(ref _bootstrap, bootstrap);
 
     /// <summary>Refuses bootstrap connections from now on. The refusal is retryable.</summary>
     public void CloseBootstrap() => Volatile.Write(ref _bootstrap, null);
 
-    /// <summary>Passes the connections of members to this transport from now on. Until then, members get a retryable refusal.</summary>
+    /// <summary>Passes the connections of members to this transport from now on. Before this call, members get a retryable refusal.</summary>
     public void Open(PeerTransport transport)
     {
         _members = new MemberCertificateCheck(transport, sockets, limits);
@@ -69,7 +69,7 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
 
             if (response.Refusal == HandshakeRefusal.Target && transport?.Members.IsMember(new NodeId(request.SenderId)) == true)
             {
-                // The sender has not applied a membership change yet. It mistakes this node for a former member with the same name or address.
+                // The sender has not applied a membership change yet. The sender mistakes this node for a former member with the same name or address.
                 sockets.Meter.CountHandshakeRefused();
                 return;
             }
@@ -117,7 +117,7 @@ internal sealed class PeerAcceptor(PeerIdentity self, Func<string, string, PeerI
     /// <exception cref="HandshakeException">The certificate does not belong to the sender.</exception>
     private HandshakeResponse Respond(PeerSocket socket, HandshakeRequest request, PeerTransport? transport, IBootstrapHandler? bootstrap)
     {
-        // During the bootstrap, members have no ids, so look up the sender by name. Afterwards, match both id and name, because names can be reused.
+        // During the bootstrap, members have no ids, so look up the sender by name. After the bootstrap, match both id and name, because names can be reused.
         Member? known = transport is null ? null : _members!.FindKnown(request);
         string? address = request.Channel == HandshakeChannel.Bootstrap ? bootstrap?.AddressOf(request.SenderName) : known?.PeerAddress;
         socket.CheckIsOf(request.SenderName, address ?? request.PeerAddress);

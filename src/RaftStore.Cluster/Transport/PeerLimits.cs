@@ -2,7 +2,7 @@ using RaftStore.Node;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Limits and timeouts of the peer connections. Only tests override them, to shorten the timeouts.</summary>
+/// <summary>Limits and timeouts of the peer connections. Only tests override the defaults, to shorten the timeouts.</summary>
 internal sealed record PeerLimits
 {
     /// <summary>The maximum number of concurrent handshakes. Above the limit, the oldest connection is closed. The limit bounds the memory for unidentified
@@ -10,15 +10,15 @@ internal sealed record PeerLimits
     /// handshakes in milliseconds.</summary>
     public const int MaxHandshakes = 32;
 
-    /// <summary>The longest frame that the calling thread may send directly if nothing is queued. Copying such a frame into the kernel costs less than waking
-    /// another thread (10–25 µs).</summary>
+    /// <summary>The longest frame that the calling thread may send directly if nothing is queued. Copying a frame of this size into the kernel costs less than
+    /// waking another thread (10–25 µs).</summary>
     public int MaxDirectBytes { get; init; } = 64 << 10;
 
-    /// <summary>Timeout for the TLS handshake and the handshake request on an accepted connection, in milliseconds. The two steps take three round trips in
-    /// total.</summary>
+    /// <summary>Timeout for the TLS handshake and the handshake request on an accepted connection, in milliseconds. Together, the TLS handshake and the request
+    /// take three round trips.</summary>
     public int AcceptTimeoutMs { get; init; } = 2500;
 
-    /// <summary>Timeout for each later step of the handshake, in milliseconds.</summary>
+    /// <summary>Timeout for sending a handshake message or waiting for a response, in milliseconds.</summary>
     public int HandshakeTimeoutMs { get; init; } = 5000;
 
     /// <summary>Timeout for connecting, in milliseconds.</summary>
@@ -31,31 +31,33 @@ internal sealed record PeerLimits
     /// connection.</summary>
     public int KeepAliveMs { get; init; } = 500;
 
-    /// <summary>A connection is considered dead if it receives nothing for this long. The value is three times the maximum election timeout.</summary>
+    /// <summary>A connection is considered dead if it receives nothing for this long. The silence timeout is three times the maximum election
+    /// timeout.</summary>
     public required int SilenceTimeoutMs { get; init; }
 
     /// <summary>The first wait before reconnecting, in milliseconds; it doubles up to <see cref="RedialMaxMs"/>.</summary>
     public int RedialMinMs { get; init; } = 50;
 
-    /// <summary>The longest wait before reconnecting, in milliseconds. This is roughly the longest time to reconnect to a restarted peer.</summary>
+    /// <summary>The longest wait before reconnecting, in milliseconds. A restarted peer is reconnected within roughly this time.</summary>
     public int RedialMaxMs { get; init; } = 1000;
 
-    /// <summary>How long a removed member stays connected, in milliseconds. This gives the leader enough time to notify the member of its removal.</summary>
+    /// <summary>How long a removed member stays connected, in milliseconds. The delay gives the leader enough time to notify the member of its
+    /// removal.</summary>
     public int LingerMs { get; init; } = 30_000;
 
     /// <summary>How often to look for removed members, in milliseconds. A member that missed its removal is notified in its next handshake.</summary>
     public int LingerCheckMs { get; init; } = 5000;
 
-    /// <summary>Memory for long frames from non-members, not counting the first <see cref="FrameSplitter.MaxFirstBytes"/> of each frame. The limit fits two
-    /// frames of maximum length, because the sender may be a leader that this node does not yet know as a member.</summary>
+    /// <summary>Memory for long frames from non-members, not counting the first <see cref="FrameSplitter.MaxFirstBytes"/> of each frame. The limit leaves room
+    /// for two frames of maximum length, because a non-member may be a leader that joined recently.</summary>
     public const long MaxNonMemberFrameBytes = 2L * PeerFrames.MaxLengthBytes;
 
-    /// <summary>The longest frame accepted on a channel. The bulk channel carries entries and forwarded writes, so it has the highest limit. On the other
-    /// channels, the limit only has to fit the largest possible member list.</summary>
+    /// <summary>The longest frame accepted on a channel. The bulk channel carries entries and forwarded writes, so it has the highest limit. The control and
+    /// snapshot channels only need room for the largest possible member list.</summary>
     public static int MaxFrameBytes(PeerChannel channel) => channel == PeerChannel.Bulk ? PeerFrames.MaxLengthBytes : 4 << 20;
 
-    /// <summary>The capacity of a channel's send queue, in bytes. Frames that do not fit are dropped, and the core resends them. An empty queue accepts a frame
-    /// of any size.</summary>
+    /// <summary>The capacity of a channel's send queue, in bytes. Frames that do not fit are dropped, and the Raft core resends them. An empty queue accepts a
+    /// frame of any size.</summary>
     /// <remarks>The control queue holds over 10,000 heartbeats. The bulk queue holds twice the bytes that the Raft core keeps in flight per follower, which
     /// leaves room for forwarded requests. The snapshot queue holds 16 chunks, enough for any send rate.</remarks>
     public static int MaxQueueBytes(PeerChannel channel) => channel switch

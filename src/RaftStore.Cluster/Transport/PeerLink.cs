@@ -1,6 +1,6 @@
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>All connections with one other node, by channel and direction. Written under the transport's lock.</summary>
+/// <summary>All connections with one other node, by channel and direction. A link is modified only under the transport's lock.</summary>
 internal sealed class PeerLink(Member peer, bool isNonMember, OutgoingConnection[] outgoing)
 {
     private int _isProbed;

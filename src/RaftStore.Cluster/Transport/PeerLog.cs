@@ -2,7 +2,8 @@ using RaftStore.Node;
 
 namespace RaftStore.Cluster.Transport;
 
-/// <summary>Log lines of the peer connections: event ids 2000 to 2099. The "Standing" field marks a non-member, and is empty for a member.</summary>
+/// <summary>Log lines of the peer connections: event ids 2000 to 2099. The log field "Standing" says that a peer is not a member; the field is empty for
+/// members.</summary>
 internal static partial class PeerLog
 {
     [LoggerMessage(2000, LogLevel.Information, "Listening for peers on {Address}")]

@@ -16,7 +16,8 @@ internal sealed class PeerSockets(PeerCounterCollector meter, TlsFiles? certific
     /// <summary>This node's current certificates; null for none.</summary>
     public TlsCredentials? Credentials => certificates?.Current;
 
-    /// <summary>The trusted certificate names. A node with such a name is accepted as a member, even if it is not in this node's member list.</summary>
+    /// <summary>The trusted certificate names. A node whose certificate has a trusted name is accepted as a member, even if it is not in this node's member
+    /// list.</summary>
     public IReadOnlyList<string> TrustedNames { get; init; } = [];
 
     /// <summary>Connects, and performs the mutual TLS handshake if the node has certificates.</summary>

@@ -8,8 +8,9 @@ using RaftStore.Cluster.Tls;
 namespace RaftStore.Cluster.Transport;
 
 /// <summary>Encrypts one connection between nodes with TLS. Each side must have a certificate from a CA that the other side trusts.</summary>
-/// <remarks>A sender must never block, and <see cref="SslStream"/> cannot do partial writes. So encrypted bytes are buffered here, and count as sent only when
-/// the kernel has taken all of them. Until then the caller retries with the same bytes, which are not encrypted again.</remarks>
+/// <remarks>A sender must never block, and <see cref="SslStream"/> cannot do partial writes. This class therefore buffers the encrypted bytes, and reports the
+/// data as sent only when the kernel has taken all of it. While the data is unsent, the caller retries with the same bytes, which are not encrypted
+/// again.</remarks>
 internal sealed class PeerTlsStream : IDisposable
 {
     /// <summary>The maximum number of bytes to encrypt at a time.</summary>
@@ -155,7 +156,7 @@ internal sealed class PeerTlsStream : IDisposable
     /// <summary>Thrown when the peer sends nothing before the read times out.</summary>
     private sealed class ReadTimeoutException() : IOException("the other side sent nothing in time");
 
-    /// <summary>The encrypted side of the stream.</summary>
+    /// <summary>The inner stream on which <see cref="SslStream"/> reads and writes encrypted bytes.</summary>
     private sealed class EncryptedStream(PeerTlsStream tls) : Stream
     {
         public override bool CanRead => true;

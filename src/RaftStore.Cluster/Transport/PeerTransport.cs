@@ -9,14 +9,15 @@ namespace RaftStore.Cluster.Transport;
 /// <summary>The network of one running node: three channels to every other member, and the connections that other members open. This class and the types that
 /// its connections share are thread-safe.</summary>
 /// <remarks> A connection carries frames in one direction only, from the node that opened it. If two nodes dial each other at the same time, both connections
-/// are kept. Each direction can fail independently. The configuration decides who the members are. A removed member stays connected for a while, so that it
-/// learns of its removal. An unknown node of the same cluster is also served, because it may be a new member and this node's log may be behind
-/// (<see cref="MemberCertificateCheck"/>). </remarks>
+/// are kept. The incoming and the outgoing connection can fail independently. The transport takes its member list from the Raft configuration. A removed member
+/// stays connected for a while, so that it learns of its removal. An unknown node of the same cluster is also served, because it may be a new member and this
+/// node's log may be behind (<see cref="MemberCertificateCheck"/>). </remarks>
 internal sealed class PeerTransport : IPeerTransport, IDisposable
 {
     private const int Channels = 3;
 
-    /// <summary>The maximum number of non-members to serve. Members that joined while this node was down count as non-members at first.</summary>
+    /// <summary>The maximum number of non-members to serve. A member that joined while this node was down counts as a non-member until this node catches
+    /// up.</summary>
     private const int MaxNonMembers = 16;
 
     private readonly Lock _gate = new();
@@ -181,7 +182,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
             PeerLog.Ended(_log, from.Name, from.Id, StatusOf(from.Id), channel, why);
         }
 
-        // If the peer's process ended, the outgoing connection is dead too. Check that connection now, before a request has to wait for it.
+        // If the peer's process ended, the outgoing connection is dead too. Check the outgoing connection now, before a request has to wait for it.
         ProbePeer(from.Id);
         socket.Dispose();
         if (Forget(socket, from.Id, channel, events) is { } silent)
@@ -267,8 +268,9 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         }
     }
 
-    /// <summary>Probes a member after its last connection ends. If its process is dead, the connection is refused. If the process is dying, or dead behind a
-    /// proxy, the connection is accepted and then closed. The probe goes to the last known IP address, so that it does not wait for DNS.</summary>
+    /// <summary>Probes a member after its last connection ends. If the member's process is dead, the connection is refused. If the process is exiting, or a
+    /// proxy is in front of the dead process, the connection is accepted and then closed. The probe goes to the last known IP address, so that it does not wait
+    /// for DNS.</summary>
     private void ReportIfDown(PeerLink link, PeerCallbacks events)
     {
         if (link.Outgoing[(int)PeerChannel.Control].LastAddress is not { } address || !link.TryBeginProbe())
@@ -323,7 +325,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
     }
 
     /// <summary>Updates a node's description. An open connection is kept even if the address has changed, so that no frames are lost. The handshake has already
-    /// verified the peer. A new address matters only for the next attempt to connect.</summary>
+    /// verified the peer. The new address is used at the next reconnect.</summary>
     private void Redescribe(PeerLink link, Member peer, bool isNonMember)
     {
         if (link.Peer.PeerAddress == peer.PeerAddress && link.IsNonMember == isNonMember)
@@ -418,8 +420,9 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         }
     }
 
-    /// <summary>Addresses to try for a peer; the address from the peer's handshake comes last. A node that moved must be reachable before the configuration has
-    /// its new address. A wrong address does no harm, because the handshake checks the cluster id and both node ids.</summary>
+    /// <summary>Addresses to try for a peer; the address from the peer's handshake comes last. The handshake address is needed to reach a peer that has moved,
+    /// until the configuration has the peer's new address. A wrong address does no harm, because the handshake checks the cluster id and both node
+    /// ids.</summary>
     public IReadOnlyList<string> AddressesOf(Member peer)
     {
         IReadOnlyList<string> said = _addressesOf(peer);
@@ -445,7 +448,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
         {
             Volatile.Write(ref _versions, _versions.SetItem(peer, response.ProgramVersion));
 
-            // A new incarnation means that the peer has restarted. This detects a leader that came back before a probe could fail.
+            // A new incarnation means that the peer has restarted. Comparing incarnations detects a leader that restarted too quickly for a probe to fail.
             ulong previous = _incarnations.GetValueOrDefault(peer);
             _incarnations[peer] = response.Incarnation;
             if (previous != 0 && response.Incarnation != 0 && previous != response.Incarnation)
@@ -471,7 +474,7 @@ internal sealed class PeerTransport : IPeerTransport, IDisposable
 /// <param name="Receive">Called for each received frame. Returns an error message for an invalid frame, or null.</param>
 /// <param name="Connected">A channel to a peer is ready to send.</param>
 /// <param name="Lost">A channel to a peer has failed, and its queued frames are lost.</param>
-/// <param name="Removed">A member reports that this node was removed from the cluster. The text names that member and the reason.</param>
+/// <param name="Removed">A member reports that this node was removed from the cluster. The argument names the reporting member and the reason.</param>
 internal sealed record PeerCallbacks(
     Func<NodeId, PeerChannel, ReadOnlyMemory<byte>, string?> Receive,
     Action<NodeId, PeerChannel> Connected,

@@ -27,7 +27,7 @@ internal static class ProbeClient
     }
 
     /// <summary>Probes a known member.</summary>
-    /// <returns>Null if that member does not respond at the address.</returns>
+    /// <returns>Null if the member does not respond at the address.</returns>
     /// <inheritdoc cref="Ask" path="/param"/>
     public static HandshakeResponse? TryAskMember(PeerIdentity asker, Member member, string address, int timeoutMs, PeerSockets sockets)
     {

@@ -49,11 +49,12 @@ internal static class ChangeArchiveFormat
 
     internal static ReadOnlySpan<byte> Magic => "RSKVCHGS"u8;
 
-    /// <summary>The tables that are archived with the changes. The other tables change all the time, and a restore does not need them.</summary>
+    /// <summary>The tables that are archived with the changes. The tables that are not archived change all the time, and a restore does not need
+    /// them.</summary>
     internal static TableView[] TablesOf(KvView view) =>
         [view.Table<SettingsView>(), view.Table<AuthView>(), view.Table<RulesVersionView>(), view.Table<QuotasView>().WithoutUsage()];
 
-    /// <summary>Two u32 fields as one i64 field.</summary>
+    /// <summary>Packs two u32 fields into one i64 field.</summary>
     internal static long Pack(uint first, int second) => ((long)second << 32) | first;
 
     internal static (uint First, uint Second) Unpack(long pair) => unchecked(((uint)pair, (uint)(pair >> 32)));

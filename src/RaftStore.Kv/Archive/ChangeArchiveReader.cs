@@ -4,11 +4,11 @@ namespace RaftStore.Kv.Archive;
 
 /// <summary>One archived change. The key and the value are valid until the next change is read.</summary>
 /// <param name="Version">0 for a deletion.</param>
-/// <param name="Lease">The key's lease, or null. Its time to live is 0 if the lease had ended when the change was archived.</param>
+/// <param name="Lease">The key's lease, or null. The lease's TTL is 0 if the lease had already ended when the change was archived.</param>
 internal readonly record struct ArchivedChange(long Revision, long TimeMs, long Version, KvLease? Lease, ReadOnlyMemory<byte> Key, ReadOnlyMemory<byte> Value);
 
 /// <summary>Reads and validates the output of <see cref="ChangeArchiveWriter"/>, with one change in memory at a time. Not thread-safe.</summary>
-/// <remarks>Every member throws <see cref="FormatException"/> if the bytes are not a valid list of changes.</remarks>
+/// <remarks>Every member of this class throws <see cref="FormatException"/> if the bytes are not a valid list of changes.</remarks>
 public sealed class ChangeArchiveReader
 {
     private readonly Func<ReadOnlyMemory<byte>> _readBlock;

@@ -8,12 +8,12 @@ namespace RaftStore.Kv.Archive;
 
 /// <summary>Rolls a store from a backup forward, by applying archived changes up to a revision or a time. Not thread-safe.</summary>
 /// <remarks>Keys keep their original revisions, versions and leases. A revision is never applied in part. Users and settings come from the last replayed change
-/// list written at or before the target time. Lease renewals, locks and logins are not archived, so the backup's copies may be outdated. The replay therefore
-/// removes all locks, all logins and all leases without keys, and renews the remaining leases. History is dropped along the way, so the replay needs no more
-/// memory than a node.</remarks>
+/// list written at or before the target time. Lease renewals, locks and logins are not archived, so the backup's copies may be outdated. The replay removes all
+/// locks, all logins and all leases without keys, and renews the remaining leases. The replay compacts history as it goes, so it needs no more memory than a
+/// node.</remarks>
 public sealed class ChangeArchiveReplayer
 {
-    /// <summary>The fallback TTL for a lease that ended before its key was archived. It gives an operator time to inspect the key.</summary>
+    /// <summary>The fallback TTL for a lease that ended before its key was archived. This TTL gives an operator time to inspect the key.</summary>
     internal const long UnknownTtlMs = 10 * 60_000;
 
     /// <summary>Memory is reclaimed after this many revisions.</summary>
@@ -24,8 +24,8 @@ public sealed class ChangeArchiveReplayer
     private readonly long _lastRevision;
     private readonly long _lastTimeMs;
 
-    // The store has all changes up to this revision, but its own revision can be lower. A list may end with revisions that changed no key. The replay leaves
-    // those out if they might be later than the target time.
+    // All changes up to this revision have been applied. The store's own revision can be lower, because a change list may end with revisions that changed no
+    // key. The replay skips these empty revisions if they might be later than the target time.
     private long _covered;
 
     /// <summary>Prepares a store for the replay. Nothing else may use the store.</summary>
@@ -47,14 +47,14 @@ public sealed class ChangeArchiveReplayer
         EndRevision(publishes: true);
     }
 
-    /// <summary>The store's users and settings are as of this log index in the original cluster.</summary>
+    /// <summary>The log index in the original cluster from which the store's users and settings were taken.</summary>
     public long AppliedIndex { get; private set; }
 
     /// <summary>Applies the changes that the store lacks, up to the target revision or time. Reads the list to its end, and publishes the result.</summary>
-    /// <returns>False if the list goes beyond the target revision, or has a change after the target time; the caller must not apply further lists. The list's
-    /// own timestamp never ends the replay, because a partitioned node can write a late list that lacks earlier changes.</returns>
-    /// <exception cref="FormatException">The list is invalid, begins after the store's revision, or belongs to another history. The store is useless.
-    /// </exception>
+    /// <returns>False if the list goes beyond the target revision, or has a change after the target time; the caller must not apply further lists. The time at
+    /// which a list was written never ends the replay: a partitioned node can write a late list that lacks earlier changes.</returns>
+    /// <exception cref="FormatException">The change list is invalid, begins after the store's revision, or belongs to another history than the backup. The
+    /// store must be discarded.</exception>
     public bool Apply(ChangeArchiveReader changes)
     {
         ChangeArchiveHeader header = changes.Header;
@@ -80,7 +80,8 @@ public sealed class ChangeArchiveReplayer
 
                 EndRevision(publishes: _state.AppliedIndex % ReclaimInterval == 0);
 
-                // If the list has a newer rules version, use its tables even if it was written after the target time. Its changes may need that version.
+                // If the change list has a newer rules version, use the list's tables even if the list was written after the target time. The list's changes
+                // may need the newer rules.
                 if (isInTime || changes.Tables.Get<RulesVersionTable>().Version > _state.Rules)
                 {
                     UseTables(changes);
@@ -112,7 +113,7 @@ public sealed class ChangeArchiveReplayer
     private static FormatException Diverged(FormattableString how) =>
         ChangeArchiveReader.Invalid($"The changes belong to another history than the backup: {FormattableString.Invariant(how)}.");
 
-    /// <summary>Begins an entry and compacts all history. The entry's first change creates the given revision.</summary>
+    /// <summary>Begins applying a log entry, and compacts all history. The first change in that log entry gets the given revision.</summary>
     private void BeginRevision(long revision)
     {
         _state.BeginEntry(_state.AppliedIndex + 1, _state.ClusterTimeMs);

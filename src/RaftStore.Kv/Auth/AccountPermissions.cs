@@ -38,7 +38,7 @@ public sealed class AccountPermissions
         : new AccountPermissions([.. roles.SelectMany(role => role.Permissions)], roles.Aggregate(AdminPermissions.None, (admin, role) => admin | role.Admin),
             isAuthenticated: true, isRoot: false);
 
-    /// <summary>Returns a copy that reports each check to <paramref name="observer"/>. Use it to find out which keys a request accesses.</summary>
+    /// <summary>Returns a copy that reports each check to <paramref name="observer"/>. Use the observer to find out which keys a request accesses.</summary>
     public AccountPermissions WithObserver(Action<KeyRange, KeyAccess> observer)
     {
         AccountPermissions observed = (AccountPermissions)MemberwiseClone();

@@ -1,7 +1,7 @@
 namespace RaftStore.Kv.Auth;
 
 /// <summary>A user, or a machine with a token.</summary>
-/// <param name="Name">Unique among users, or among tokens.</param>
+/// <param name="Name">The account's name. No two users share a name, and no two tokens do.</param>
 /// <param name="IsToken">True for a machine's token.</param>
 /// <param name="Number">Identifies the account for as long as it exists. An account recreated with the same name gets a new number.</param>
 /// <param name="Secret">The hash of the password or the token; empty if there is none.</param>

@@ -12,7 +12,8 @@ namespace RaftStore.Kv.Commands;
 /// <param name="Ticket">A unique id of the request, above 0. <see cref="LeaveLockCommand"/> ends a claim only if the claim still has this ticket.</param>
 /// <param name="Waits">True to join the queue if another owner holds the lock.</param>
 /// <param name="Exists">True to renew the owner's existing claim, and never create a new claim.</param>
-/// <remarks><see cref="KvResult.Lease"/> returns the claim's lease. <see cref="KvResult.Version"/> returns the fencing token, or 0 while the claim waits.
+/// <remarks><see cref="KvResult.Lease"/> holds the claim's lease. The result reuses <see cref="KvResult.Version"/> for the fencing token, which is 0 while the
+/// claim waits.
 /// <code>
 ///  0  kind 12, format 1, flags (bit 0: waits, bit 1: exists), 0
 ///  4  u32  bytes of the name
@@ -74,8 +75,8 @@ public readonly record struct AcquireLockCommand(string Name, string Owner, long
             ? null : "a claim has a wrong owner, time to live or ticket";
     }
 
-    /// <remarks>If the owner already has a claim, the command resets the TTL of the claim's lease. This affects the expiry of the lease's keys, so the caller
-    /// also needs permission to renew the lease.</remarks>
+    /// <remarks>If the owner already has a claim, the command resets the TTL of the claim's lease. A new TTL changes when the lease's keys expire, so the
+    /// caller also needs permission to renew the lease.</remarks>
     bool ICommand<AcquireLockCommand>.IsAllowed(AccountPermissions permissions, KvState? state) => LockClaim.IsAllowed(Name, permissions)
         && (state is not { Rules: >= RulesVersion.V2 } || state.Locks.Find(Name, Owner) is not { } own || state.MayControlLease(own.Lease, permissions));
 
@@ -106,8 +107,8 @@ public readonly record struct AcquireLockCommand(string Name, string Owner, long
             return entry.Unchanged(KvStatus.TooManyLeases);
         }
 
-        // The queue is ordered by lease id, so the new id must be above the last claim's. The id derived from the log index can be too low, because the last
-        // claim may have skipped ids that clients had chosen.
+        // The queue is ordered by lease id, so the new id must be above the last claim's. The last claim's id can be above the id derived from the log index,
+        // because ids that clients have chosen are skipped.
         long lease = Math.Max(state.AppliedIndex * GrantLeaseCommand.IdsPerEntry, queue.LastLease + 1);
         LockClaim added = new(Name, Owner, state.Leases.FreeIdFrom(lease), Ticket, Token: 0);
         if (!state.HasCapacityFor(added.StoredBytes + LeasesView.StoredBytesEach))

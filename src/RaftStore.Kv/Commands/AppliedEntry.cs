@@ -16,11 +16,11 @@ internal sealed class AppliedEntry(KvState state)
     /// <summary>True while an entry is being applied.</summary>
     internal bool IsOpen { get; private set; }
 
-    /// <summary>The result for the proposer. It is not final until the entry's remaining work is done.</summary>
+    /// <summary>The result for the proposer. The result is not final until the entry's remaining work is done.</summary>
     internal KvResult Result { get; set; }
 
-    /// <summary>True once a transaction has passed the quota check for all its puts. The individual puts then skip the check. A repeated check could fail
-    /// midway, because the transaction's deletes add tombstones.</summary>
+    /// <summary>True once a transaction has passed the quota check for all its puts. The individual puts then skip their own quota checks. Those checks could
+    /// fail in the middle of the transaction, because its deletes add tombstones.</summary>
     internal bool HasCheckedQuota { get; set; }
 
     /// <summary>The remaining budget for returning range items inline in the result.</summary>
@@ -57,8 +57,8 @@ internal sealed class AppliedEntry(KvState state)
         return Result;
     }
 
-    /// <summary>The result of a command that created no revision.</summary>
-    /// <param name="held">The item that failed the condition, if any. Since rules version 3, its value is omitted because no response needs it.</param>
+    /// <summary>Builds the result of a command that did not create a revision.</summary>
+    /// <param name="held">The item that failed the condition, if any. Since rules version 3, the item's value is omitted because no response needs it.</param>
     internal KvResult Unchanged(KvStatus status, KeyVersion? held = null) => new(status, state.Revision, 0, 0,
         state.Rules >= RulesVersion.V3 && held is { } item ? item.AsSpan().WithoutValue().ToItem() : held?.ToItem());
 
@@ -78,12 +78,12 @@ internal sealed class AppliedEntry(KvState state)
 
     /// <summary>Defers the rest of a long command to later calls of <see cref="Continue"/>, so that the apply thread can do other work in between. Readers see
     /// all of the command or nothing.</summary>
-    /// <param name="rest">The remaining work. It must yield after each version that it changes. If this work calls <c>ContinueWith</c> itself, the nested work
-    /// runs at the next yield.</param>
+    /// <param name="rest">The remaining work. The enumerator must yield after each version that it changes. If this work calls <c>ContinueWith</c> itself, the
+    /// nested work runs at the next yield.</param>
     internal void ContinueWith(IEnumerator rest) => _rest.Push(rest);
 
     /// <summary>Continues with the remaining work.</summary>
-    /// <param name="maxVersions">Maximum number of versions to change. The method subtracts the number that it uses.</param>
+    /// <param name="maxVersions">Maximum number of versions to change. On return, this budget is reduced by the work done.</param>
     /// <returns>True if no work is left.</returns>
     internal bool Continue(ref int maxVersions)
     {

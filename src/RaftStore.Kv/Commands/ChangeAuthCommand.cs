@@ -7,7 +7,7 @@ namespace RaftStore.Kv.Commands;
 /// <summary>Changes users, roles and tokens atomically. The command is a compare-and-swap on the revision of <see cref="Tables.AuthView"/>. If that revision
 /// has changed, the command fails and the proposer must retry.</summary>
 /// <param name="Revision">The expected revision.</param>
-/// <param name="IsEnabled">Whether authentication is on afterwards.</param>
+/// <param name="IsEnabled">Whether authentication is on after the change.</param>
 /// <remarks>
 /// <code>
 ///  0  kind 17, format 1, flags 0, 0
@@ -19,7 +19,7 @@ namespace RaftStore.Kv.Commands;
 /// </remarks>
 public sealed record AuthChange(long Revision, bool IsEnabled) : IKvCommand
 {
-    /// <summary>Records to add. Each replaces any existing record with the same kind and name.</summary>
+    /// <summary>Records to add. Each new record replaces any existing record with the same kind and name.</summary>
     public IReadOnlyList<AuthRecord> Puts { get; init; } = [];
 
     /// <summary>Records to remove.</summary>
@@ -77,7 +77,8 @@ internal readonly ref struct ChangeAuthCommand : ICommand<ChangeAuthCommand>
 
     private AuthRecordId[] Removals { get; }
 
-    /// <remarks>Returns false, so that an operator can revoke permissions while disks are full. The number of records is limited, so this is safe.</remarks>
+    /// <remarks>Returns false, so that an operator can revoke permissions while disks are full. The store cannot grow much, because the number of records is
+    /// limited.</remarks>
     static bool ICommand<ChangeAuthCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
 
     static string? ICommand<ChangeAuthCommand>.Read(ReadOnlySpan<byte> bytes, out ChangeAuthCommand command)

@@ -51,7 +51,7 @@ public readonly ref struct DeleteCommand : ICommand<DeleteCommand>, IKvCommand
     public ReadOnlyMemory<byte> Encode() => Encode(Key, Condition, WantsPrevious);
 
     /// <summary>Encodes the command.</summary>
-    /// <exception cref="ArgumentException">The key or the condition is not allowed in a command.</exception>
+    /// <exception cref="ArgumentException">The key or the condition is invalid.</exception>
     public static byte[] Encode(ReadOnlySpan<byte> key, KvCondition condition = default, bool wantsPrevious = false)
     {
         CommandLayout.CheckKey(key);

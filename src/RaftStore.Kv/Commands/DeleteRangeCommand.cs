@@ -108,7 +108,8 @@ public readonly ref struct DeleteRangeCommand : ICommand<DeleteRangeCommand>, IK
         KeyRange range = Range;
         long count = state.Versions.Count(range, ChangeId.Latest);
 
-        // Skip this check inside a transaction, which was checked up front. Its puts may have added keys, so a second check could fail midway.
+        // Skip this check inside a transaction, which was checked up front. A second check could fail midway, because the transaction's puts may have added
+        // keys.
         if (!entry.HasCheckedQuota && count > state.Limits.MaxRangeKeys)
         {
             return entry.Unchanged(KvStatus.RangeTooLarge);

@@ -5,9 +5,10 @@ using RaftStore.Kv.Tables;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Revokes expired leases and deletes their keys in one revision. Also evicts old idempotency results. Only the leader proposes it.</summary>
-/// <param name="Term">The leader's term. The first command of each term expires nothing. Instead it extends all leases, because clients could not renew them
-/// while there was no leader. This rule also stops an old leader from expiring leases after a pause.</param>
+/// <summary>Revokes expired leases and deletes their keys in one revision. Also evicts old idempotency results. Only the leader proposes this
+/// command.</summary>
+/// <param name="Term">The leader's term. The first command of each term expires nothing. That first command extends all leases instead, because clients could
+/// not renew them while there was no leader. This rule also stops an old leader from expiring leases after a pause.</param>
 /// <param name="Work">Stop after about this many leases and keys; from 1 to <see cref="MaxWork"/>.</param>
 /// <remarks>
 /// <code>
@@ -19,7 +20,8 @@ namespace RaftStore.Kv.Commands;
 /// </remarks>
 public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireLeasesCommand.MaxWork) : ICommand<ExpireLeasesCommand>, IKvCommand
 {
-    /// <summary>Maximum number of leases and keys that one entry processes. This much work blocks other writes for a few milliseconds.</summary>
+    /// <summary>Maximum number of leases and keys that one entry processes. An entry that reaches this limit blocks other writes for a few
+    /// milliseconds.</summary>
     public const int MaxWork = 1000;
 
     private const int WorkAt = 16;
@@ -74,14 +76,14 @@ public readonly record struct ExpireLeasesCommand(long Term, long Work = ExpireL
         return entry.Unchanged(KvStatus.Done);
     }
 
-    /// <summary>Revokes expired leases, up to the work limit. If any remain, the leader proposes another command.</summary>
+    /// <summary>Revokes expired leases, up to the work limit. If expired leases remain, the leader proposes another command.</summary>
     private static IEnumerator Expire(AppliedEntry entry, long work)
     {
         KvState state = entry.State;
         int done = 0;
         while (done < work && state.Leases.TryFindExpired(state.ClusterTimeMs, out KvLease? ended))
         {
-            // Do not count requeued leases as work. A node that has loaded a snapshot requeues fewer leases, so counting them would make nodes diverge.
+            // Do not count requeued leases as work. Counting them would make nodes diverge, because a node that has loaded a snapshot requeues fewer leases.
             if (ended is not null)
             {
                 done += 1 + ended.KeySet.Count;

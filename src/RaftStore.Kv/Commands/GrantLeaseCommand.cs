@@ -6,7 +6,7 @@ namespace RaftStore.Kv.Commands;
 
 /// <summary>Creates a lease.</summary>
 /// <param name="Id">The lease's id; 0 to let the store choose one.</param>
-/// <param name="TtlMs">Its time to live in milliseconds; see <see cref="KvLease.IsTtl"/>.</param>
+/// <param name="TtlMs">The lease's time to live in milliseconds; see <see cref="KvLease.IsTtl"/>.</param>
 /// <param name="IsSession">See <see cref="KvLease.IsSession"/>.</param>
 /// <remarks>
 /// <code>

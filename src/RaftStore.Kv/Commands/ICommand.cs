@@ -11,7 +11,7 @@ internal interface ICommand<TSelf>
     /// <summary>The first byte of the command. Logs keep this number forever, so it is never reused for another command.</summary>
     static abstract byte Kind { get; }
 
-    /// <summary>True if the command can make the store larger. Such commands are refused while disks are full or memory is low.</summary>
+    /// <summary>True if the command can make the store larger. Commands that can grow the store are refused while disks are full or memory is low.</summary>
     static virtual bool MayGrow(ReadOnlySpan<byte> bytes) => true;
 
     /// <summary>True if the command can cost far more than its size suggests, because it touches many keys or copies a stored value.</summary>
@@ -20,10 +20,12 @@ internal interface ICommand<TSelf>
     /// <summary>True if the command can be an operation of a transaction.</summary>
     static virtual bool IsOperation => false;
 
-    /// <summary>The nesting layer: 0 if the command wraps no other. A command can only wrap a command of a lower layer.</summary>
+    /// <summary>A number that fixes the order in which commands nest; 0 if this command cannot wrap another. An outer command must have a higher number than
+    /// the command that it wraps.</summary>
     static virtual int Layer => 0;
 
-    /// <summary>True if clients may send the command. False if only the leader proposes it, or if it only occurs in a transaction.</summary>
+    /// <summary>True if clients may send the command. False for commands that only the leader proposes, and for commands that occur only inside a
+    /// transaction.</summary>
     static virtual bool IsRequest => true;
 
     /// <summary>Decodes a command of known kind and format. The rest of the input must be valid and have no trailing bytes. Lengths are not checked against the
@@ -36,8 +38,7 @@ internal interface ICommand<TSelf>
 
     /// <summary>Whether a caller may send the command. The check covers all data in the result, and both branches of a transaction.</summary>
     /// <param name="permissions">The caller's permissions. This method is skipped for an unrestricted caller.</param>
-    /// <param name="state">The state to be changed. Null when the command is checked before it is proposed; checks that need the state are then
-    /// skipped.</param>
+    /// <param name="state">The state to be changed. Before the command is proposed, the state is null and the checks that need it are skipped.</param>
     bool IsAllowed(AccountPermissions permissions, KvState? state);
 
     /// <summary>Executes the command, or refuses it before anything has changed.</summary>

@@ -52,7 +52,8 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
     public static bool IsKey(string text) => IdempotencyKey.IsValid(text);
 
     /// <summary>Wraps an encoded command with an idempotency key.</summary>
-    /// <param name="acknowledged">The client has its session's results up to this sequence number; 0 for none. Must be below the key's sequence number.</param>
+    /// <param name="acknowledged">The sequence number up to which the client has received its session's results; 0 for none. This number must be below the
+    /// sequence number in <paramref name="key"/>.</param>
     public static ReadOnlyMemory<byte> Encode(string key, ReadOnlySpan<byte> command, long acknowledged = 0)
     {
         byte[] idempotent = [.. new byte[HeaderBytes], .. Encoding.ASCII.GetBytes(key), .. new byte[acknowledged > 0 ? sizeof(long) : 0], .. command];
@@ -94,7 +95,7 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
         IdempotencyRecord? found = state.Results.Find(key, forgottenMs);
         if (found is null && key.Account != 0 && state.Results.Find(key with { Account = 0 }, forgottenMs) is { } old && old.Digest == digest)
         {
-            // This is a retry of a command from before rules version 2, when all results were stored under account 0.
+            // The first attempt ran before rules version 2, when all results were stored under account 0.
             found = old;
         }
 
@@ -147,7 +148,8 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
         }
     }
 
-    /// <summary>True for quota and permission errors. They are not remembered, so the client can retry with the same key once the cause is fixed.</summary>
+    /// <summary>True for quota and permission errors. These errors are not stored in the idempotency table, so the client can retry with the same key once the
+    /// cause is fixed.</summary>
     private static bool MayPassLater(KvStatus status)
         => status is KvStatus.QuotaReached or KvStatus.PrefixQuotaReached or KvStatus.TooManyLeases or KvStatus.Forbidden or KvStatus.Unauthenticated;
 
@@ -156,7 +158,7 @@ public readonly ref struct IdempotentCommand : ICommand<IdempotentCommand>
     {
         var result when entry.State.Rules < RulesVersion.V2 => result.EncodedBytes <= MaxResultBytes ? result : entry.Unchanged(KvStatus.ResultForgotten),
 
-        // The response to a failed condition has the key's revision, but not its value.
+        // Drop the value: when a condition fails, the client is told only the key's revision.
         { Status: KvStatus.ConditionFailed, Previous: { } item } result => result with { Previous = item with { Value = default } },
         var result => result.LimitTo(MaxResultBytes),
     };

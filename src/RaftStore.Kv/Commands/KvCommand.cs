@@ -11,7 +11,7 @@ public static class KvCommand
     public static bool IsKeyLength(int bytes) => bytes is > 0 and <= HardLimits.MaxKeyBytes;
 
     /// <summary>Validates a command.</summary>
-    /// <returns>Null if <see cref="Store.KvStore.Apply"/> can execute it.</returns>
+    /// <returns>The error, or null if <see cref="Store.KvStore.Apply"/> can execute the command.</returns>
     public static string? Check(ReadOnlySpan<byte> command) => CommandList.Check(command);
 
     /// <summary>Validates a command that another node forwarded. A malformed command must be rejected here, because committing it would stop every node.
@@ -28,7 +28,7 @@ public static class KvCommand
         || (CommandLayout.TryRead(command, out ChangeAuthCommand auth) && auth.NeedsV4)
             ? RulesVersion.V4 : RulesVersion.V1;
 
-    /// <summary>Whether a caller may send a command that has passed <see cref="Check"/>. It skips the checks that depend on the state.</summary>
+    /// <summary>Whether a caller may send a command that has passed <see cref="Check"/>. This method skips the checks that depend on the state.</summary>
     public static bool IsAllowed(ReadOnlySpan<byte> command, AccountPermissions permissions) =>
         CommandList.Find(command)!.IsAllowed(command, permissions, state: null);
 

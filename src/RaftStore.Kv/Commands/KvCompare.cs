@@ -45,8 +45,8 @@ public enum KvCompareOperator : byte
 /// <param name="Range">The range; null to compare one key.</param>
 /// <param name="Target">What is compared.</param>
 /// <param name="Operator">How it is compared.</param>
-/// <param name="Number">The operand, unless the target is the value.</param>
-/// <param name="Value">The operand if the target is the value.</param>
+/// <param name="Number">The number to compare with; unused when comparing the key's value.</param>
+/// <param name="Value">The bytes to compare the key's value with; unused for other targets.</param>
 /// <remarks>
 /// Encoded:
 /// <code>

@@ -8,13 +8,13 @@ public enum KvConditionKind : byte
     /// <summary>No condition: the write always happens.</summary>
     None = 0,
 
-    /// <summary>Only if the key's mod revision is the given one; 0 stands for "does not exist".</summary>
+    /// <summary>Write only if the key's mod revision equals the given revision. Revision 0 means that the key must not exist.</summary>
     ModRevisionIs = 1,
 
-    /// <summary>Only if the key exists.</summary>
+    /// <summary>Write only if the key exists.</summary>
     Exists = 2,
 
-    /// <summary>Only if the key does not exist.</summary>
+    /// <summary>Write only if the key does not exist.</summary>
     NotExists = 3,
 }
 

@@ -22,7 +22,7 @@ public readonly record struct LeaseBinding
 
     internal LeaseBindingKind Kind { get; }
 
-    /// <summary>The lease's id, or the time to live of a new lease in milliseconds.</summary>
+    /// <summary>For an existing lease, the id; for a new lease, the time to live in milliseconds.</summary>
     internal long Number { get; }
 
     internal bool IsNew => Kind == LeaseBindingKind.New;
@@ -49,7 +49,7 @@ public readonly record struct LeaseBinding
     internal bool IsMove(KeyLookupResult was) => Kind == LeaseBindingKind.Existing && was.Live?.Stamp.Lease != Number;
 
     /// <summary>Whether the caller may attach a key to this lease. The caller must be allowed to renew the lease. Renewal needs write access to all attached
-    /// keys, so without this rule anyone could block it by attaching a key that the holder cannot write.</summary>
+    /// keys. Without this check, anyone could block renewal by attaching a key that the lease's holder cannot write.</summary>
     internal bool IsAllowed(AccountPermissions permissions, KvState state) =>
         Kind != LeaseBindingKind.Existing || state.MayControlLease(Number, permissions);
 
@@ -70,8 +70,8 @@ public readonly record struct LeaseBinding
         };
     }
 
-    /// <summary>How many leases the put adds to the account: 0 or 1. It is 0 if the put creates no lease, or replaces a single-key lease of the same
-    /// account.</summary>
+    /// <summary>How many leases the put adds to the account: 0 or 1. The count is 0 if the put creates no lease, or if it replaces a single-key lease of the
+    /// same account.</summary>
     /// <param name="leases">All leases.</param>
     /// <param name="account">The account that puts the key.</param>
     /// <param name="was">The key's state before the put.</param>

@@ -7,8 +7,8 @@ namespace RaftStore.Kv.Commands;
 /// <summary>Cancels a request's claim on a lock, unless a later request has taken over the claim.</summary>
 /// <param name="Lease">The claim's lease.</param>
 /// <param name="Ticket">The request's ticket; see <see cref="AcquireLockCommand"/>.</param>
-/// <param name="Releases">True to end the claim even if it now holds the lock. Use this when no client has received the token.</param>
-/// <remarks>If the claim holds the lock and is not released, <see cref="KvResult.Version"/> returns the fencing token.
+/// <param name="Releases">True to end the claim even if it now holds the lock. Pass true when no client has received the fencing token.</param>
+/// <remarks>If the claim holds the lock and is not released, the result reuses <see cref="KvResult.Version"/> for the fencing token.
 /// <code>
 ///  0  kind 13, format 1, flags 0, 0
 ///  4  u32  how many numbers follow

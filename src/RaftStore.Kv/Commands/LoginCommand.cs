@@ -6,7 +6,7 @@ namespace RaftStore.Kv.Commands;
 
 /// <summary>Records a login. A node checks the password, then proposes this command under the cluster's own account.</summary>
 /// <param name="Login">The login.</param>
-/// <param name="NowMs">The time, in milliseconds since 1970. Logins that have expired by then are removed.</param>
+/// <param name="NowMs">The current time, in milliseconds since 1970. The command removes the logins that have expired by this time.</param>
 /// <remarks>
 /// <code>
 ///  0  kind 18, format 1, flags 0, 0

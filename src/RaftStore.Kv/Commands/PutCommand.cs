@@ -87,7 +87,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
 
     internal LeaseBinding Lease { get; }
 
-    /// <summary>True to keep the key's current value. The key must then exist, and <see cref="Value"/> is empty.</summary>
+    /// <summary>True to keep the key's current value. To keep its value, the key must exist and <see cref="Value"/> must be empty.</summary>
     public bool KeepsValue { get; init; }
 
     /// <inheritdoc/>
@@ -112,7 +112,7 @@ public readonly ref struct PutCommand : ICommand<PutCommand>, IKvCommand
     /// <summary>How many bytes of a put come before its value.</summary>
     public static int PrefixBytes(int keyBytes, LeaseBinding lease = default) => HeaderBytes + lease.EncodedBytes + keyBytes;
 
-    /// <summary>Writes the part of the command that precedes the value. The caller must place the value directly after it.</summary>
+    /// <summary>Writes the part of the command that precedes the value. The caller must place the value directly after the written bytes.</summary>
     /// <returns>The number of bytes written; see <see cref="PrefixBytes"/>.</returns>
     /// <exception cref="ArgumentException">The key, the value's length, the condition or the lease is not allowed in a command, or <paramref name="target"/>
     /// is too short.</exception>

@@ -4,8 +4,9 @@ using RaftStore.Kv.State;
 namespace RaftStore.Kv.Commands;
 
 /// <summary>Reads a range inside a transaction. The read sees the transaction's earlier writes, unless it asks for an older revision.</summary>
-/// <remarks>The result has one part per item. The <c>Deleted</c> field holds the number of keys in the range. The <c>Version</c> field is 1 if the limit cut
-/// off items. A deferred read sets only <see cref="KvResult.Deferred"/>. See <see cref="RangeQueryCodec"/> for the encoding.</remarks>
+/// <remarks>The result has one part per item. A read reuses the result's <c>Deleted</c> field for the number of keys in the range. The <c>Version</c> field is
+/// reused as a flag: 1 means that the query's limit left out some items. A deferred read sets only <see cref="KvResult.Deferred"/>. See
+/// <see cref="RangeQueryCodec"/> for the encoding.</remarks>
 internal readonly ref struct ReadRangeCommand : ICommand<ReadRangeCommand>
 {
     private ReadRangeCommand(RangeQuery query) => Query = query;

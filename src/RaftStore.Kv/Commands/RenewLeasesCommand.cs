@@ -14,7 +14,7 @@ namespace RaftStore.Kv.Commands;
 /// </remarks>
 public readonly record struct RenewLeasesCommand(long[] Ids) : ICommand<RenewLeasesCommand>, IKvCommand
 {
-    /// <summary>Maximum number of leases in one command. Renewing this many takes a few milliseconds.</summary>
+    /// <summary>Maximum number of leases in one command. Renewing this many leases takes a few milliseconds.</summary>
     public const int MaxCount = 1000;
 
     static byte ICommand<RenewLeasesCommand>.Kind => 9;

@@ -4,7 +4,7 @@ using RaftStore.Kv.State;
 
 namespace RaftStore.Kv.Commands;
 
-/// <summary>Sets or removes the quota of a prefix. It creates no revision and deletes no key, even if the prefix already uses more than the quota
+/// <summary>Sets or removes the quota of a prefix. The command creates no revision and deletes no key, even if the prefix already uses more than the quota
 /// allows.</summary>
 /// <param name="Prefix">At most <see cref="PrefixQuota.MaxPrefixBytes"/>.</param>
 /// <param name="MaxBytes">From 0 to <see cref="KvLimits.None"/>.</param>
@@ -61,7 +61,8 @@ public readonly record struct SetQuotaCommand(ReadOnlyMemory<byte> Prefix, long 
         state.Quotas.Set(Limits with { UsedBytes = bytes, UsedKeys = keys, Refusals = existing?.Refusals ?? 0 });
     }
 
-    /// <remarks>Returns false, so that an administrator can set quotas while the store is full. The number of quotas is limited, so this is safe.</remarks>
+    /// <remarks>Returns false, so that an administrator can set quotas while the store is full. The store cannot grow much, because the number of quotas is
+    /// limited.</remarks>
     static bool ICommand<SetQuotaCommand>.MayGrow(ReadOnlySpan<byte> bytes) => false;
 
     static bool ICommand<SetQuotaCommand>.MayBeExpensive(ReadOnlySpan<byte> bytes) => true;

@@ -3,7 +3,8 @@ namespace RaftStore.Kv.Commands;
 /// <summary>Rules for commands that wrap another command.</summary>
 internal static class WrapperCommandRules
 {
-    /// <summary>Checks that the inner command is a client request and has a lower layer than the outer command. This limits the nesting depth.</summary>
+    /// <summary>Checks that clients may send the inner command, and that the outer command may wrap it. Wrappers nest in a fixed order, which limits the
+    /// nesting depth.</summary>
     /// <returns>The error, or null.</returns>
     internal static string? CheckInner(byte outerKind, ReadOnlySpan<byte> inner) =>
         CommandList.Find(inner) is { } kind && kind.Layer >= CommandList.Find([outerKind])!.Layer

@@ -2,7 +2,7 @@ namespace RaftStore.Kv.Commands;
 
 /// <summary>A put that is encoded without copying its value. The value's buffer reserves space in front of the value, and encoding writes the rest of the
 /// command there.</summary>
-/// <remarks>In the log, this is an ordinary <see cref="PutCommand"/>. Only the way it is encoded differs.</remarks>
+/// <remarks>The encoded bytes are those of an ordinary <see cref="PutCommand"/>.</remarks>
 public readonly ref struct ZeroCopyPut : IKvCommand
 {
     private readonly Memory<byte> _command;

@@ -2,8 +2,9 @@ namespace RaftStore.Kv.Memory;
 
 /// <summary>Log-structured memory for records of any length (Rumble, Kejriwal and Ousterhout, FAST 2014). Not thread-safe.</summary>
 /// <remarks>Records are appended to segments. A segment goes back to the operating system once all its records are free. To empty a sparse segment, the owner
-/// moves the records that <see cref="NextToMove"/> returns. This bounds fragmentation for any mix of record sizes.
-/// <para>A record is an i32 length, then the data. A freed record stores ~length. An address consists of a segment number and an offset.</para></remarks>
+/// moves the records that <see cref="NextToMove"/> returns. Moving records bounds fragmentation for any mix of record sizes.
+/// <para>A record is an i32 length, then the data. A freed record is marked by storing the bitwise complement of its length. An address consists of a segment
+/// number and an offset.</para></remarks>
 /// <param name="segmentBytes">The size of a segment, at most <see cref="DefaultSegmentBytes"/>. A record above 1/8 of this size gets its own segment.</param>
 internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDisposable
 {
@@ -18,13 +19,13 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
     private readonly List<ArenaSegment?> _segments = [];
     private readonly Stack<int> _freeNumbers = new();
 
-    // Defragmentation moves records into a separate segment. Moved records tend to live long, so that segment rarely needs defragmenting.
+    // Defragmentation keeps moved records apart from new ones. Moved records tend to live long, so their segments rarely need defragmenting.
     private ArenaSegment? _headForNew;
     private ArenaSegment? _headForMoved;
     private ArenaSegment? _emptying;
     private int _emptyingOffset;
 
-    /// <summary>Bytes written to the current segments, including freed records. This approximates the resident memory.</summary>
+    /// <summary>Bytes written to the current segments, including freed records. This count approximates the resident memory.</summary>
     internal long UsedBytes { get; private set; }
 
     /// <summary>Bytes of the records that are not free.</summary>
@@ -66,7 +67,7 @@ internal sealed class Arena(int segmentBytes = Arena.DefaultSegmentBytes) : IDis
     }
 
     /// <summary>True if the freed bytes exceed a threshold: a fraction of the live bytes, plus three segments.</summary>
-    /// <param name="divisor">The denominator of that fraction, such as 4 for a quarter.</param>
+    /// <param name="divisor">Sets the threshold: for example, 4 means a quarter of the live bytes.</param>
     internal bool IsFragmented(int divisor) => _emptying is not null || UsedBytes - LiveBytes > (LiveBytes / divisor) + (3L * segmentBytes);
 
     /// <summary>The next live record of the sparsest segment. Call it only while <see cref="IsFragmented"/> is true.</summary>

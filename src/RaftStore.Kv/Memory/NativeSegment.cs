@@ -32,7 +32,7 @@ internal sealed unsafe partial class NativeSegment : IDisposable
         _start = (byte*)start;
         Length = length;
 
-        // Disable transparent huge pages. The first write to one clears 2 MiB, which took up to 5 ms in a VM, and would stall all nodes at once.
+        // Disable transparent huge pages. The first write to a huge page zeroes 2 MiB, which took up to 5 ms in a VM. That delay would stall all nodes at once.
         _ = OperatingSystem.IsLinux() ? Advise(_start, (nuint)length, NoHugePages) : 0;
     }
 
@@ -44,10 +44,10 @@ internal sealed unsafe partial class NativeSegment : IDisposable
     /// <summary>The block's memory. The span must not be used after <see cref="Dispose"/>.</summary>
     internal Span<byte> Bytes => new(_start, Length);
 
-    /// <summary>Asks an x86 processor to load three cache lines. This is only a hint, which cannot fault.</summary>
+    /// <summary>Asks an x86 processor to load three cache lines. A prefetch is only a hint, and never causes a memory fault.</summary>
     internal void Prefetch(int offset) => Prefetch(_start + offset, 3 * CacheLineBytes);
 
-    /// <summary>Prefetches the first bytes of an object. This is safe even if the garbage collector moves the object.</summary>
+    /// <summary>Prefetches the first bytes of an object. Prefetching is safe even if the garbage collector moves the object.</summary>
     internal static void Prefetch(object target, int bytes) => Prefetch((byte*)Unsafe.As<object, nint>(ref target), bytes);
 
     /// <inheritdoc/>

@@ -30,7 +30,7 @@ internal struct AbbreviatedKeys()
 
     internal readonly void PrefetchPrefix() => NativeSegment.Prefetch(_prefix, 1);
 
-    /// <summary>A quick check of whether the entry at this position has the key. It can give false positives, but no false negatives.</summary>
+    /// <summary>A quick check of whether the entry at this position has the key. The check can give false positives, but no false negatives.</summary>
     internal readonly bool MayEqual(int position, ReadOnlySpan<byte> key) => key.Length >= _prefix.Length && _heads[position] == HeadOf(key);
 
     /// <summary>Clears the entries, and sets the prefix to the common prefix of <paramref name="first"/> and <paramref name="last"/>.</summary>
@@ -40,7 +40,7 @@ internal struct AbbreviatedKeys()
         (_prefix, _count) = (prefix.SequenceEqual(_prefix) ? _prefix : prefix.ToArray(), 0);
     }
 
-    /// <summary>Adds an entry; false if its key lacks the prefix.</summary>
+    /// <summary>Adds an entry. Returns false if the key does not start with the common prefix.</summary>
     internal bool TryInsert(int position, ReadOnlySpan<byte> key)
     {
         if (!key.StartsWith(_prefix))

@@ -73,7 +73,7 @@ internal abstract class IndexNode
 /// <summary>A leaf of sorted slots. The slots hold no object references, so the garbage collector does not scan them.</summary>
 internal sealed class LeafNode : IndexNode
 {
-    /// <summary>The memory of a leaf in bytes, including its separator and its entry in the parent.</summary>
+    /// <summary>The bytes of memory that a leaf uses, including its separator and its entry in the parent node.</summary>
     internal const int Bytes = (Capacity * (sizeof(long) + sizeof(uint))) + 224;
 
     private IndexSlotArray _slots;
@@ -123,7 +123,7 @@ internal sealed class LeafNode : IndexNode
     }
 }
 
-/// <summary>A node above the leaves. Versions in child i are below separator i. Versions in child i + 1 are at or above it.</summary>
+/// <summary>A node above the leaves. Versions in child i are below separator i. Versions in child i + 1 are at or above separator i.</summary>
 internal sealed class InnerNode : IndexNode
 {
     internal override int Count => Children.Count;
@@ -167,18 +167,18 @@ internal sealed class InnerNode : IndexNode
     }
 }
 
-/// <summary>A position in the index: before a slot, or at the end of a leaf. Valid until a slot is added or removed.</summary>
+/// <summary>A position in the index: before a slot, or at the end of a leaf. A cursor is valid until a slot is added or removed.</summary>
 internal readonly record struct IndexCursor(LeafNode Leaf, int Position)
 {
     /// <summary>If this cursor is at the end of a leaf and another leaf follows, returns the start of that leaf. Otherwise returns this cursor.</summary>
     internal IndexCursor Normalized => Position == Leaf.Count && Leaf.Next is { } next ? new(next, 0) : this;
 
-    /// <summary>False at the end of a leaf.</summary>
+    /// <summary>True if the cursor points at a slot; false at the end of a leaf.</summary>
     internal bool HasSlot => Position < Leaf.Count;
 
     internal IndexSlot Slot => Leaf.Slots[Position];
 
-    /// <summary>The normalized position after this slot.</summary>
+    /// <summary>The position after this slot. After a leaf's last slot, that is the start of the next leaf, if any.</summary>
     internal IndexCursor Next => new IndexCursor(Leaf, Position + 1).Normalized;
 
     /// <summary>The slot before this position; null at the start of the index.</summary>

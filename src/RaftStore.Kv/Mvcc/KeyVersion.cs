@@ -4,7 +4,8 @@ namespace RaftStore.Kv.Mvcc;
 
 /// <summary>The position of a change in history, like etcd's main and sub revision. A read "as of" a change sees all changes up to that one.</summary>
 /// <param name="Revision">The revision that made the change.</param>
-/// <param name="Ordinal">The change's number within its revision, from 0. Before rules version 3, it is 0 and changes are ordered by key.</param>
+/// <param name="Ordinal">The change's number within its revision, from 0. Before rules version 3, the ordinal is always 0 and changes are ordered by
+/// key.</param>
 internal readonly record struct ChangeId(long Revision, int Ordinal) : IComparable<ChangeId>
 {
     /// <summary>An id that sorts after every change.</summary>
@@ -22,7 +23,7 @@ internal readonly record struct ChangeId(long Revision, int Ordinal) : IComparab
 /// <summary>Everything about a version except its key and value.</summary>
 /// <param name="CreateRevision">The revision that created the key; 0 in a tombstone.</param>
 /// <param name="ModRevision">The revision that created this version.</param>
-/// <param name="Version">1 for the first version of a key since its creation; 0 marks a tombstone.</param>
+/// <param name="Version">The number of writes to the key since its creation; 0 marks a tombstone.</param>
 /// <param name="Lease">The key's lease; 0 for none. In a tombstone: the lease whose expiry deleted the key.</param>
 /// <param name="ClusterTimeMs">Cluster time of the entry that created this version. Used to compute the age of history.</param>
 /// <param name="Ordinal">See <see cref="ChangeId"/>.</param>
@@ -34,8 +35,8 @@ internal readonly record struct VersionMetadata(long CreateRevision, long ModRev
     internal bool IsTombstone => Version == 0;
 }
 
-/// <summary>An arena record that holds a version of a key, or a tombstone. Valid until memory is next reclaimed. The apply thread may keep it until the entry
-/// ends, and a reader may keep it while holding the read lock.</summary>
+/// <summary>An arena record that holds a version of a key, or a tombstone. The record is valid until memory is next reclaimed. The apply thread may use the
+/// record until the current log entry is fully applied. A reader may use the record while holding the read lock.</summary>
 /// <remarks>
 /// <code>
 /// 0  u24  bytes of the key, 0 in a tombstone; the top bit is set if the value is compressed
@@ -43,7 +44,7 @@ internal readonly record struct VersionMetadata(long CreateRevision, long ModRev
 /// 4  varints: mod revision, ordinal, cluster time, version, mod revision - create revision (0 in a tombstone), lease
 ///    the key and the value; in a tombstone, the i64 address of the version that it deletes
 /// </code>
-/// A tombstone shares the deleted version's key, so it is small even for a long key. The two records are reclaimed together.
+/// A tombstone shares the deleted version's key, so it is small even for a long key. The tombstone and the deleted version are reclaimed together.
 /// </remarks>
 internal readonly struct KeyVersion
 {

@@ -4,7 +4,7 @@ namespace RaftStore.Kv.Mvcc;
 /// <returns>False to stop before this item.</returns>
 public delegate bool ItemVisitor(in KvItemSpan item);
 
-/// <summary>A <see cref="KvItem"/> in the store's own memory. Valid only during the call of an <see cref="ItemVisitor"/>.</summary>
+/// <summary>A <see cref="KvItem"/> in the store's own memory. The item is valid only until the <see cref="ItemVisitor"/> returns.</summary>
 public readonly ref struct KvItemSpan
 {
     private readonly ReadOnlySpan<byte> _stored;

@@ -26,7 +26,7 @@ public sealed class RangeCursor
     /// <summary>The query that this cursor reads.</summary>
     public RangeQuery Query { get; }
 
-    /// <summary>True if <see cref="RangeQuery.Limit"/> left out items. Valid after the last item has been read.</summary>
+    /// <summary>True if <see cref="RangeQuery.Limit"/> left out items. This flag is valid only after the last item has been read.</summary>
     public bool More { get; private set; }
 
     /// <summary>Keys to leave out; null for none.</summary>
@@ -42,7 +42,8 @@ public sealed class RangeCursor
     /// <summary>The number of keys in the range, ignoring the query's limit and filters.</summary>
     public long Count() => _store.Count(Query.Range, _asOf);
 
-    /// <summary>The peak memory needed for sorting, in bytes; 0 for key order. For any other order, this method reads the range once.</summary>
+    /// <summary>The peak memory needed for sorting, in bytes; 0 for key order. Unless the query is in key order, this method has to read the whole
+    /// range.</summary>
     public long MeasureSorting()
     {
         if (!IsSorted)
@@ -89,7 +90,7 @@ public sealed class RangeCursor
     /// <summary>Goes back to the first item.</summary>
     public void Reset() => (_scan, _taken, More) = (BeginScan(), 0, false);
 
-    /// <summary>Enumerates the remaining items. They are copied lazily, about 64 KiB at a time.</summary>
+    /// <summary>Enumerates the remaining items. The items are copied lazily, about 64 KiB at a time.</summary>
     public IEnumerable<KvItem> Items()
     {
         List<KvItem> batch = [];

@@ -14,7 +14,7 @@ internal static class ValueCompression
 
     /// <summary>The compressed form of a value; empty if compression saves less than an eighth.</summary>
     /// <param name="value">The value.</param>
-    /// <param name="buffer">At least as long as the value. The result points into this buffer.</param>
+    /// <param name="buffer">A buffer at least as long as the value. The result points into this buffer.</param>
     internal static ReadOnlySpan<byte> Compress(ReadOnlySpan<byte> value, Span<byte> buffer)
     {
         BinaryPrimitives.WriteInt32LittleEndian(buffer, value.Length);

@@ -8,7 +8,8 @@ namespace RaftStore.Kv.Mvcc;
 /// <remarks>A version takes twelve bytes in the index; its key stays in the arena. Only the root may be an empty leaf.</remarks>
 internal sealed class VersionIndex(Arena arena)
 {
-    /// <summary>A node with fewer entries than this is merged with a neighbour. The merge must leave at least this many slots free.</summary>
+    /// <summary>A node with fewer entries than this is merged with a neighbour. The merge happens only if the merged node would still have this many free
+    /// slots.</summary>
     private const int MinCount = IndexNode.Capacity / 4;
 
     /// <summary>How many slots <see cref="SeekFrom"/> tries before it searches from the root.</summary>
@@ -20,7 +21,7 @@ internal sealed class VersionIndex(Arena arena)
 
     internal IndexNode Root { get; private set; } = new LeafNode();
 
-    /// <summary>Changes whenever cursors become invalid.</summary>
+    /// <summary>A counter that changes whenever existing cursors become invalid.</summary>
     internal long Generation { get; private set; }
 
     /// <summary>The approximate memory of the index, in bytes.</summary>
@@ -36,7 +37,8 @@ internal sealed class VersionIndex(Arena arena)
         }
     }
 
-    /// <summary>Finds the position after all smaller keys, and after this key's versions up to <c>id</c>. The result may be at the end of a leaf.</summary>
+    /// <summary>Finds the position at which a version with this key and <c>id</c> belongs, after any equal version. The result may be at the end of a
+    /// leaf.</summary>
     /// <param name="id">Pass the default value to get the position before all versions of the key.</param>
     internal IndexCursor Seek(ReadOnlySpan<byte> key, ChangeId id = default)
     {
@@ -84,8 +86,8 @@ internal sealed class VersionIndex(Arena arena)
         return new IndexCursor(leaf, low);
     }
 
-    /// <summary>Like <see cref="Seek"/>, but faster if the target is near <paramref name="from"/>, which must not be past the target. Both
-    /// <paramref name="from"/> and the result are normalized: neither is at the end of a leaf, except in the last leaf.</summary>
+    /// <summary>Like <see cref="Seek"/>, but faster if the target is near <paramref name="from"/>, which must not be past the target. <paramref name="from"/>
+    /// must not be at the end of a leaf, unless that leaf is the last one. The returned cursor follows the same rule.</summary>
     internal IndexCursor SeekFrom(IndexCursor from, ReadOnlySpan<byte> key, ChangeId id)
     {
         for (int i = 0; i < NearSlots; i++, from = from.Next)
@@ -126,7 +128,7 @@ internal sealed class VersionIndex(Arena arena)
     }
 
     /// <summary>Changes a slot. Cursors stay valid.</summary>
-    /// <param name="revision">The revision that superseded the slot's version; 0 if the slot's state does not change.</param>
+    /// <param name="revision">If the slot is being marked as superseded, the revision that superseded it; otherwise 0.</param>
     internal static void Replace(IndexCursor at, IndexSlot slot, long revision = 0)
     {
         AddToCounts(at.Leaf, 0, slot.LiveCount - at.Slot.LiveCount, revision);

@@ -3,7 +3,7 @@ using RaftStore.Kv.Memory;
 
 namespace RaftStore.Kv.Mvcc;
 
-/// <summary>A key's newest version, and the position for its next version. Valid until the store changes.</summary>
+/// <summary>A key's newest version, and the position for its next version. The result is valid until the store changes.</summary>
 /// <param name="After">The position after the key's versions.</param>
 /// <param name="Newest">A tombstone if the key was deleted but not yet reclaimed; null if the store has no version of the key.</param>
 internal readonly record struct KeyLookupResult(IndexCursor After, KeyVersion? Newest)
@@ -17,7 +17,8 @@ internal readonly record struct KeyLookupResult(IndexCursor After, KeyVersion? N
 
 /// <summary>The storage engine: all versions of all keys, in an arena, with an index by key and a log by revision (ADR 29).</summary>
 /// <remarks>One thread writes, holding <see cref="StoreLock.Write"/>. Other threads read a complete revision under <see cref="EnterRead"/>, and skip newer
-/// versions. The layout is not replicated. Dropped versions leave the replicated state, but stay in memory until they are reclaimed.</remarks>
+/// versions. The memory layout is not replicated, and may differ between nodes. Dropped versions leave the replicated state, but stay in memory until they are
+/// reclaimed.</remarks>
 internal sealed class VersionStore : IDisposable
 {
     /// <summary>How many keys or events a reader examines before it releases the lock.</summary>
@@ -77,7 +78,7 @@ internal sealed class VersionStore : IDisposable
     /// <param name="likelyLeaf">A hint, which may be any current or former node of the index; see <see cref="VersionIndex.FindLeaves"/>.</param>
     internal KeyLookupResult Find(ReadOnlySpan<byte> key, IndexNode? likelyLeaf = null)
     {
-        // The hinted leaf may be wrong. Use it only if the key falls between two of its slots, which proves that the key belongs there.
+        // The hinted leaf may be wrong. Use the hint only if the key falls between two of that leaf's slots, which proves that the leaf is the right one.
         IndexCursor after = likelyLeaf is LeafNode { Count: > 1 } leaf && Index.SeekIn(leaf, key, ChangeId.Latest) is { Position: > 0, HasSlot: true } inside
             ? inside : Index.Seek(key, ChangeId.Latest);
         return new KeyLookupResult(after, VersionBefore(after, key));
@@ -92,8 +93,9 @@ internal sealed class VersionStore : IDisposable
 
     /// <summary>Adds a key's next version.</summary>
     /// <param name="was">The result of <c>Find</c> for the key.</param>
-    /// <param name="stamp">Must be later than the key's newest version. For a tombstone, the key must exist, and key and value are ignored.</param>
-    /// <param name="isEvent">False for a version that is loaded from a snapshot and predates the retained history.</param>
+    /// <param name="stamp">The new version's metadata, whose change id must be after that of the key's newest version. For a tombstone, the key must exist, and
+    /// key and value are ignored.</param>
+    /// <param name="isEvent">True to add the version to the event log. Pass false when loading a version that is older than the retained history.</param>
     internal KeyVersion Append(in KeyLookupResult was, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in VersionMetadata stamp, bool isEvent = true)
     {
         KvInvariant.Check(was.Newest is not { } newest || stamp.Id.IsAfter(newest.Stamp.Id), "a key was written twice by one change");
@@ -115,8 +117,8 @@ internal sealed class VersionStore : IDisposable
     }
 
     /// <summary>The position of the first event after the given change.</summary>
-    /// <param name="key">Breaks ties: events with exactly this <paramref name="id"/> are skipped up to and including this key. If the key is empty, all such
-    /// events are skipped.</param>
+    /// <param name="key">If several events have the same <paramref name="id"/>, the search skips those whose key is at or before this key. An empty key skips
+    /// all events with that id.</param>
     internal long FindEventAfter(ChangeId id, ReadOnlySpan<byte> key = default)
     {
         long low = Events.Start;
@@ -162,8 +164,8 @@ internal sealed class VersionStore : IDisposable
         return position < 0 ? new RangeScan(this, range, asOf).CountRest() : count;
     }
 
-    /// <summary>Counts the live keys and bytes of a non-empty range, in small batches. Unlike a scan, it compares no keys and reads no history. Call it only on
-    /// the apply thread, and do not change the store until the enumeration ends.</summary>
+    /// <summary>Counts the live keys and bytes of a non-empty range, in small batches. Unlike a scan, this method compares no keys and reads no history. Call
+    /// it only on the apply thread, and do not change the store until the enumeration ends.</summary>
     internal IEnumerable<(long Bytes, long Keys)> MeasureLive(KeyRange range)
     {
         IndexCursor at = Index.Seek(range.Start.Span).Normalized;
@@ -180,7 +182,7 @@ internal sealed class VersionStore : IDisposable
         }
     }
 
-    /// <summary>Allows the following events to be appended in any order. <c>EndUnsorted</c> sorts them by key.</summary>
+    /// <summary>Allows the following events to be appended in any order. <c>EndUnsorted</c> sorts those events by key.</summary>
     internal void BeginUnsorted() => _unsortedFrom = Math.Min(_unsortedFrom, Events.End);
 
     /// <summary>Sorts the events since <see cref="BeginUnsorted"/>, if that was called.</summary>
@@ -214,8 +216,8 @@ internal sealed class VersionStore : IDisposable
             return;
         }
 
-        // Pack revision, order and address into one number, so that sorting dereferences no pointers. Before rules version 3 every ordinal is 0, so such events
-        // keep their current order, which is by key.
+        // Pack revision, order and address into one number, so that sorting dereferences no pointers. Before rules version 3 every ordinal is 0, so the events
+        // of one revision stay in key order.
         using NativeSegment scratch = new((int)(Events.End * 2 * sizeof(long)));
         Span<UInt128> events = MemoryMarshal.Cast<byte, UInt128>(scratch.Bytes);
         for (int i = 0; i < events.Length; i++)
@@ -275,7 +277,7 @@ internal sealed class VersionStore : IDisposable
         }
     }
 
-    /// <summary>Frees all memory. Every later read throws <c>RevisionCompactedException</c>.</summary>
+    /// <summary>Frees all memory. After this call, every read throws <c>RevisionCompactedException</c>.</summary>
     public void Dispose()
     {
         using StoreLock.LockScope scope = Lock.Write();
@@ -303,7 +305,8 @@ internal sealed class VersionStore : IDisposable
         _arena.Free(slot.Address);
     }
 
-    /// <summary>Walks the event log back to <paramref name="first"/>. Returns the keys created minus the keys deleted in the range by those events.</summary>
+    /// <summary>Walks the event log backwards from <paramref name="position"/> to <paramref name="first"/>. Returns the net number of keys that the visited
+    /// events added to the range.</summary>
     private long CountCreated(in KeyRange range, ref long position, long first)
     {
         long created = 0;

@@ -9,7 +9,7 @@ namespace RaftStore.Kv.Reads;
 /// <returns>False to stop before this change.</returns>
 public delegate bool ChangeVisitor(in KvChangeSpan change);
 
-/// <summary>One change of a key. Valid only during the call of a <see cref="ChangeVisitor"/>.</summary>
+/// <summary>One change of a key. The change is valid only until the <see cref="ChangeVisitor"/> returns.</summary>
 public readonly ref struct KvChangeSpan
 {
     private readonly VersionStore _store;
@@ -24,7 +24,7 @@ public readonly ref struct KvChangeSpan
     public KvItemSpan Item { get; }
 
     /// <summary>Looks up the key's item as it was before this change's revision, like etcd's <c>prev_kv</c>. O(log n).</summary>
-    /// <returns>False if the change created the key, or if the key did not exist before that revision.</returns>
+    /// <returns>False if this change created the key, or if the key did not exist at the previous revision.</returns>
     public bool TryGetPrevious(out KvItemSpan previous)
     {
         KeyVersion? found = Item.Version == 1 ? null : _store.Find(Item.Key, ChangeId.EndOf(Item.ModRevision - 1));
@@ -35,8 +35,8 @@ public readonly ref struct KvChangeSpan
 
 /// <summary>A read scope: the keys and history of one <see cref="KvView"/>. The reader pins its versions in memory until it is disposed. The reader returns
 /// copies. Not thread-safe.</summary>
-/// <remarks>A reader that pins compacted versions for too long is expired (<see cref="ReaderKind"/>). Its methods then throw
-/// <see cref="RevisionCompactedException"/>; they never return wrong data. The methods throw <see cref="Auth.AccessDeniedException"/> for keys that the view's
+/// <remarks>A reader that pins compacted versions for too long is expired (<see cref="ReaderKind"/>). An expired reader throws
+/// <see cref="RevisionCompactedException"/>, and never returns wrong data. The methods throw <see cref="Auth.AccessDeniedException"/> for keys that the view's
 /// account may not read, and <see cref="ArgumentOutOfRangeException"/> for a revision that the view cannot read.</remarks>
 public sealed class KvReader : IDisposable
 {
@@ -54,12 +54,13 @@ public sealed class KvReader : IDisposable
     /// <summary>The state that this reader reads.</summary>
     public KvView View { get; private set; }
 
-    /// <summary>The oldest revision whose changes this reader can list. It is set when the reader is opened.</summary>
+    /// <summary>The oldest revision whose changes this reader can list. The value is fixed when the reader is opened.</summary>
     public long FirstChange { get; }
 
     internal ReaderKind Kind { get; }
 
-    /// <summary>This reader's strikes for pinning compacted versions. <see cref="ReaderRegistry"/> expires a reader that has too many.</summary>
+    /// <summary>The penalty points (strikes) that this reader has received for pinning compacted versions. <see cref="ReaderRegistry"/> expires a reader that
+    /// has too many strikes.</summary>
     internal int Strikes { get; set; }
 
     internal VersionStore Store => _isDisposed ? throw new ObjectDisposedException(nameof(KvReader)) : View.Versions;
@@ -83,8 +84,8 @@ public sealed class KvReader : IDisposable
         return found.Version > 0;
     }
 
-    /// <summary>If a key is deleted as of <paramref name="revision"/>, returns the revision of the deletion. The key's last value is one revision
-    /// earlier.</summary>
+    /// <summary>If a key is deleted as of <paramref name="revision"/>, returns the revision of the deletion. To get the key's last value, read at the revision
+    /// before the deletion.</summary>
     /// <returns>0 if the key exists at that revision, never existed, or was deleted at or before the compacted revision.</returns>
     public long DeletedRevision(ReadOnlySpan<byte> key, long revision)
     {
@@ -118,7 +119,8 @@ public sealed class KvReader : IDisposable
     }
 
     /// <summary>Passes the changes after a revision to a visitor, in the order in which they were made.</summary>
-    /// <param name="revision">The revision after which to start. Ranges from <see cref="FirstChange"/> - 1 to the view's revision.</param>
+    /// <param name="revision">The revision after which to start. The revision must be at least <see cref="FirstChange"/> minus 1, and at most the view's
+    /// revision.</param>
     /// <returns>False if the visitor stopped.</returns>
     public bool VisitChanges(long revision, ChangeVisitor visitor)
     {
@@ -140,8 +142,8 @@ public sealed class KvReader : IDisposable
         return true;
     }
 
-    /// <summary>Opens another reader of the same view, to be used only for listing changes. The new reader pins the changes from <paramref name="revision"/> +
-    /// 1 or from <see cref="FirstChange"/>, whichever is later.</summary>
+    /// <summary>Opens another reader of the same view, to be used only for listing changes. The new reader pins only the changes after
+    /// <paramref name="revision"/>, and none before <see cref="FirstChange"/>.</summary>
     public KvReader KeepChangesAfter(long revision) => new(View, Kind, Math.Max(FirstChange, revision + 1));
 
     /// <summary>Every key, ordered by mod revision. The keys are copied and sorted once; the values are read during enumeration.</summary>
@@ -174,7 +176,8 @@ public sealed class KvReader : IDisposable
 
     /// <summary>Writes the snapshot lazily, about 64 KiB per enumeration step, so that the caller can wait for the receiver between steps. Each step returns
     /// the bytes written so far.</summary>
-    /// <exception cref="KvInvariantException">As for <see cref="WriteSnapshot"/>; thrown before the last step.</exception>
+    /// <exception cref="KvInvariantException">The state in memory does not match its hash, as in <see cref="WriteSnapshot"/>. This exception is thrown before
+    /// the last step.</exception>
     public IEnumerable<long> WriteSnapshotInSteps(IBufferWriter<byte> target) => new SnapshotWriter(Store, View.Summary, target).Steps();
 
     /// <summary>Ends the scope. Thread-safe and idempotent.</summary>

@@ -30,9 +30,9 @@ public sealed class KvView
     /// <summary>True if the store has ever been compacted, even at revision 0.</summary>
     public bool IsCompacted => CompactedRevision > 0 || Table<CompactionView>().Count > 0;
 
-    /// <summary>The oldest revision from which all changes can be listed. Usually this is <see cref="CompactedRevision"/>. It is one higher if the changes made
-    /// at the compacted revision were discarded. That happens if they overwrote many megabytes, or if this node has loaded a snapshot since the
-    /// compaction.</summary>
+    /// <summary>The oldest revision from which all changes can be listed. Usually this is <see cref="CompactedRevision"/>. The value is
+    /// <see cref="CompactedRevision"/> + 1 if the changes made at the compacted revision were discarded. Those changes are discarded if they overwrote many
+    /// megabytes, or if this node has loaded a snapshot since the compaction.</summary>
     public long WatchableRevision => Math.Max(CompactedRevision, FirstChange);
 
     /// <summary>The oldest revision whose changes this view still has. A compaction drops old changes gradually, so this revision may be below
@@ -57,13 +57,14 @@ public sealed class KvView
     /// <summary>The bytes that count towards the quota: current and old keys and values, leases, locks and remembered results.</summary>
     public long UsedBytes { get; }
 
-    /// <summary>The part of <see cref="UsedBytes"/> that compaction cannot free. Since rules version 3, that is everything except history.</summary>
+    /// <summary>The part of <see cref="UsedBytes"/> that compaction cannot free. Since rules version 3, compaction can free only the bytes of
+    /// history.</summary>
     public long LiveBytes { get; }
 
     /// <summary>The size of history in bytes, as limited by <see cref="KvLimits.MaxHistoryBytes"/>.</summary>
     public long HistoryBytes { get; }
 
-    /// <summary>Set when a write is refused for exceeding the quota. Cleared when space is freed, or when a write that needs space succeeds. Not
+    /// <summary>True after a write is refused for exceeding the quota. The flag is cleared when space is freed, or when a write that needs space succeeds. Not
     /// replicated.</summary>
     public bool IsFull { get; }
 
@@ -96,8 +97,8 @@ public sealed class KvView
     /// <summary>The permissions of the view's reader.</summary>
     internal AccountPermissions Permissions { get; private set; } = AccountPermissions.All;
 
-    /// <summary>Opens a read scope on this view. This is safe on the apply thread, or while another reader of the view is open. Otherwise the view's versions
-    /// may already have been compacted and reclaimed, so prefer <see cref="Store.KvStore.OpenReader"/>.</summary>
+    /// <summary>Opens a read scope on this view. Call this method on the apply thread, or while another reader of the view is open. At any other time the
+    /// view's versions may already have been reclaimed, so prefer <see cref="Store.KvStore.OpenReader"/>.</summary>
     public KvReader OpenReader(ReaderKind kind = ReaderKind.Client) => new(this, kind, FirstChange);
 
     /// <summary>The same view with restricted permissions, which are checked before any key is looked up.</summary>

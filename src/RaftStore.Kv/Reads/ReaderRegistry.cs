@@ -9,18 +9,19 @@ public enum ReaderKind
     /// <summary>A backup. The reader may pin compacted versions until memory runs low.</summary>
     Backup,
 
-    /// <summary>An internal reader that never waits for a client. It may pin compacted versions indefinitely.</summary>
+    /// <summary>An internal reader that never waits for a client. The reader may pin compacted versions indefinitely.</summary>
     Node,
 }
 
 /// <summary>The open readers of a store. A version is not reclaimed while an open reader may read it. Thread-safe.</summary>
 internal sealed class ReaderRegistry
 {
-    /// <summary>A reader expires after this many consecutive strikes. A client's reader gets one per check while it is idle and pins compacted
+    /// <summary>A reader expires after this many consecutive strikes. Each periodic check gives one strike to every idle client reader that pins compacted
     /// versions.</summary>
     private const int MaxStrikes = 8;
 
-    /// <summary>While memory is low, a reader that pins compacted versions gets this many strikes per check, even if it is not idle.</summary>
+    /// <summary>The strikes per check while memory is low. Every client or backup reader that pins compacted versions gets these strikes, even if it is not
+    /// idle.</summary>
     private const int StrikesIfShort = 4;
 
     private readonly LinkedList<KvReader> _open = [];
@@ -50,7 +51,7 @@ internal sealed class ReaderRegistry
         FreeIfIdle();
     }
 
-    /// <summary>Returns the oldest revision that an open reader needs, or <paramref name="revision"/> if that is older.</summary>
+    /// <summary>Returns the minimum of <paramref name="revision"/> and the oldest revision that an open reader needs.</summary>
     internal long OldestNeeded(long revision)
     {
         lock (Gate)
@@ -65,7 +66,8 @@ internal sealed class ReaderRegistry
     }
 
     /// <inheritdoc cref="Store.KvStore.CheckReaders"/>
-    /// <param name="firstChange">The oldest revision whose changes the latest view has. A reader that needs older changes pins compacted versions.</param>
+    /// <param name="firstChange">The oldest revision whose changes the latest view has. A reader that needs changes before this revision counts as pinning
+    /// compacted versions.</param>
     internal void Check(long firstChange, bool isMemoryShort)
     {
         lock (Gate)
@@ -85,7 +87,8 @@ internal sealed class ReaderRegistry
         }
     }
 
-    /// <summary>Refuses new readers, and calls <paramref name="free"/> once all internal readers are disposed. Other readers fail at their next read.</summary>
+    /// <summary>Refuses new readers, and calls <paramref name="free"/> once all internal readers are disposed. Client and backup readers fail at their next
+    /// read.</summary>
     internal void Close(Action free)
     {
         lock (Gate)

@@ -108,7 +108,7 @@ public sealed class KvSnapshotLoader
             throw Invalid($"The snapshot ends before its last key, or part of it was refused.");
         }
 
-        // A loader can be completed only once. Otherwise two stores would share the same mutable state.
+        // A loader can be completed only once, so that two stores never share the same mutable state.
         _part = SnapshotSection.Refused;
         StateSummary counted = _header with { VersionSum = _totals.HashSum };
         return counted.Matches(_totals) && counted.Hash() == _hash
@@ -235,7 +235,7 @@ public sealed class KvSnapshotLoader
     {
         _stamp = SnapshotFormat.ReadVersionHeader(_numbers, out int valueBytes);
 
-        // A version in history must come after the version that it replaced. Only a key's first version may be at or below the dropped revision.
+        // A version in history must come after the version that it replaced. All of a key's versions except the first must be newer than the dropped revision.
         bool follows = _stamp.ModRevision > _header!.DroppedRevision
             ? (_stamp.Version == 1) == (_previousBytes == 0) : _previous.ModRevision == 0 && !_stamp.IsTombstone;
         if (!follows || !_stamp.Id.IsAfter(_previous.Id) || _stamp.ModRevision > _header.Revision || _stamp.ClusterTimeMs > _header.ClusterTimeMs)

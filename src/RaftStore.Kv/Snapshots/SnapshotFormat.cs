@@ -107,9 +107,9 @@ internal static class SnapshotFormat
             : throw new FormatException(FormattableString.Invariant($"The snapshot claims an impossible table: id {id}, {records} records."));
     }
 
-    /// <summary>Reads a whole header. Its counts are not verified until the end of the snapshot.</summary>
+    /// <summary>Reads a whole header. The header's counts are not verified until the end of the snapshot.</summary>
     /// <param name="tables">How many tables follow.</param>
-    /// <param name="hash">The state hash that tables and versions must match.</param>
+    /// <param name="hash">The expected state hash of the snapshot's tables and versions.</param>
     /// <exception cref="FormatException">The bytes are not a snapshot header in a format that this build supports.</exception>
     internal static StateSummary ReadHeader(ReadOnlySpan<byte> source, out int tables, out UInt128 hash)
     {

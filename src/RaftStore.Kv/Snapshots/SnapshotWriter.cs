@@ -6,7 +6,7 @@ namespace RaftStore.Kv.Snapshots;
 
 /// <summary>Writes a state as a snapshot, step by step, while the store changes. The writer buffers only one large version or a few small ones.</summary>
 /// <remarks>The written data is hashed again and compared with the state hash, to detect bit flips in memory. A corrupt state must not be sent to another node.
-/// It must not be saved either, because the snapshot is the only copy once the log is truncated.</remarks>
+/// A corrupt state must not be saved either, because the snapshot is the only copy once the log is truncated.</remarks>
 internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, IBufferWriter<byte> target)
 {
     /// <summary>Bytes per step: small enough to throttle evenly and to buffer for many clients, and large enough to make the overhead negligible.</summary>
@@ -115,7 +115,7 @@ internal sealed class SnapshotWriter(VersionStore store, StateSummary summary, I
 
     /// <summary>Counts the versions of a key that belong in the snapshot. The snapshot includes the key's live version at the dropped revision, if any, and all
     /// later versions up to the snapshot's revision.</summary>
-    /// <returns>The position of the first version to write. If the key has none, the position of the next key.</returns>
+    /// <returns>The position of the first version to write, or the position of the next key if this key has no version to write.</returns>
     private IndexCursor BeginKey(in KeyVersion oldest, IndexCursor at)
     {
         ReadOnlySpan<byte> key = oldest.Key;

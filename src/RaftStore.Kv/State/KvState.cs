@@ -8,31 +8,32 @@ namespace RaftStore.Kv.State;
 /// <c>Commands</c>.</summary>
 /// <remarks>History is a list of events in revision order, one for each version after the dropped revision. Dropping revision R makes R the oldest readable
 /// revision, and removes the versions that R replaced. The tombstones written at R are removed too, because they no longer hide any older version. Each node
-/// reclaims the memory later (<see cref="Store.KvStore.Reclaim"/>). This class must not depend on when memory is reclaimed.
-/// <para>A compaction request only advances the compacted revision. The revisions between the dropped and the compacted revision are the backlog. No view can
-/// read the backlog, but it counts towards the state's hash and size until it is dropped.</para>
-/// <para>Each entry drops a limited number of events, called its share; <see cref="MayDrop"/> decides which events are eligible. The share is the number of
-/// events that the entry created, plus <see cref="SpareTrims"/>, plus <see cref="TrimsPerMs"/> per millisecond of cluster time since the previous entry. A
-/// large backlog thus shrinks gradually, leaving most of the apply thread's time for writes. An entry always drops whole revisions. If it exceeds its share by
-/// doing so, the excess is deducted from the shares of later entries. Since rules version 3, an entry also drops enough history to fit its own writes.</para>
+/// later reclaims the memory of the removed versions (<see cref="Store.KvStore.Reclaim"/>). This class must not depend on when memory is reclaimed.
+/// <para>A compaction request only advances the compacted revision. The backlog is the revisions that are compacted but not yet dropped. The backlog is
+/// unreadable, but still counts towards the state's hash and size.</para>
+/// <para><see cref="MayDrop"/> decides which events can be dropped. Each log entry may drop only a limited number of events, called the entry's share. The
+/// share starts as the number of events that the entry created, plus <see cref="SpareTrims"/>. Each millisecond of cluster time since the previous entry adds
+/// <see cref="TrimsPerMs"/> events to the share. A large backlog thus shrinks gradually, leaving most of the apply thread's time for writes. An entry always
+/// drops whole revisions. If an entry drops more events than its share, later entries drop correspondingly fewer. Since rules version 3, an entry also drops
+/// enough history to make room for its own writes.</para>
 /// </remarks>
 #pragma warning disable CA1001 // KvStore disposes of the versions, once their readers have ended.
 internal sealed class KvState
 #pragma warning restore CA1001
 {
-    /// <summary>How many more events an entry may drop than it creates. This lets history shrink even if cluster time does not advance. With the value 1, a
-    /// batch of a thousand entries drops at most a thousand extra events.</summary>
+    /// <summary>How many more events an entry may drop than it creates. The extra events let history shrink even if cluster time does not advance. The number
+    /// is small because it applies to every entry of a batch, and a batch may have a thousand entries.</summary>
     internal const int SpareTrims = 1;
 
-    /// <summary>How many events are dropped per millisecond of cluster time. Dropping one takes 1 to 4 µs, so this rate uses up to about a tenth of the apply
-    /// thread's time.</summary>
+    /// <summary>How many events may be dropped from history per millisecond of cluster time. Dropping an event takes 1 to 4 µs, so this rate uses up to about a
+    /// tenth of the apply thread's time.</summary>
     internal const int TrimsPerMs = 32;
 
-    /// <summary>The maximum elapsed time that counts towards an entry's share, in milliseconds. At <see cref="TrimsPerMs"/>, this allows about a thousand
-    /// events, which take a few milliseconds to drop.</summary>
+    /// <summary>The maximum elapsed time that counts towards an entry's share, in milliseconds. The cap limits an entry to about a thousand extra events, which
+    /// take a few milliseconds to drop.</summary>
     internal const int TrimWindowMs = 32;
 
-    /// <summary>The cost of dropping one event, in the units that measure an entry's share since rules version 3. An event that created a key costs only 1
+    /// <summary>How many units of an entry's share it costs to drop one event, since rules version 3. An event that created a key costs only 1
     /// unit, because dropping it frees no version.</summary>
     private const int PartsPerTrim = 16;
 
@@ -54,7 +55,8 @@ internal sealed class KvState
     // How many events the current entry may still drop; below 0 if it has already dropped too many.
     private long _share;
 
-    // The free quota when a write was last refused for lack of space. Reset to null when a write that needs space is accepted.
+    // How many bytes of the quota were free when a write was last refused for lack of space. The field is reset to null when a write that needs space is
+    // accepted.
     private long? _freeBytesAtRefusal;
 
     private readonly SettingsTable _settings;
@@ -89,7 +91,7 @@ internal sealed class KvState
     /// <summary>Users, roles and tokens.</summary>
     internal AuthTable Auth { get; }
 
-    /// <summary>The quotas of prefixes. This class updates their usage whenever a key changes; the commands enforce the limits.</summary>
+    /// <summary>The quotas of prefixes. This class updates each quota's usage whenever a key changes, but the commands enforce the limits.</summary>
     internal QuotaTable Quotas { get; }
 
     /// <summary>The active settings; only an entry changes them.</summary>
@@ -106,7 +108,7 @@ internal sealed class KvState
         set => _rules.Version = value;
     }
 
-    /// <summary>The account of the current entry's caller; 0 if it is anonymous. Not part of the replicated state.</summary>
+    /// <summary>The account of the current entry's caller; 0 if it is anonymous. This value is not replicated.</summary>
     internal long Account { get; set; }
 
     /// <summary>The newest revision. An empty store is at revision 1, as in etcd, so 0 is never a valid revision.</summary>
@@ -117,8 +119,8 @@ internal sealed class KvState
     /// <summary>The revision up to which history has been dropped. It never exceeds <see cref="CompactedRevision"/>.</summary>
     internal long DroppedRevision { get; private set; }
 
-    /// <summary>True if readers still see the events of the dropped revision, so that a watch can start there. False if keeping those events would pin too much
-    /// memory outside the quota. Not part of the replicated state.</summary>
+    /// <summary>True if readers still see the events of the dropped revision, so that a watch can start at that revision. The dropped revision's events are
+    /// discarded if they would pin too much memory outside the quota. This flag is not replicated.</summary>
     internal bool HasDroppedRevision { get; private set; }
 
     /// <summary>How many events earlier entries have dropped beyond their share. This excess is deducted from the next entry's share.</summary>
@@ -128,7 +130,7 @@ internal sealed class KvState
 
     internal long ClusterTimeMs { get; private set; }
 
-    /// <summary>A work counter: entries started, versions written or dropped, and batches of keys compared. Not part of the replicated state.</summary>
+    /// <summary>A work counter: entries started, versions written or dropped, and batches of keys compared. This counter is not replicated.</summary>
     internal long Steps { get; set; }
 
     /// <summary>The sums over all versions.</summary>
@@ -140,13 +142,14 @@ internal sealed class KvState
     /// <summary>The bytes charged to the quota: keys, values, history and tables.</summary>
     internal long UsedBytes => LiveBytes + (IsV3 ? HistoryBytes : 0);
 
-    /// <summary>The part of <see cref="UsedBytes"/> that cannot be freed to make room for a put. Since rules version 3, this excludes history.</summary>
+    /// <summary>The part of <see cref="UsedBytes"/> that cannot be freed to make room for a put. Since rules version 3, history can be freed for a put and is
+    /// not counted here.</summary>
     internal long LiveBytes => Tables.StoredBytes + (IsV3 ? _totals.LiveCost + Leases.ExtraBytes + Results.ExtraBytes : _totals.StoredBytes);
 
     /// <inheritdoc cref="Reads.KvView.IsFull"/>
     internal bool IsFull => Limits.EffectiveQuotaBytes - LiveBytes <= _freeBytesAtRefusal;
 
-    /// <summary>The id of the latest change. Pass it to a lookup to read the current state.</summary>
+    /// <summary>The id of the latest change. Pass this id to a lookup to read the current state.</summary>
     internal ChangeId LastChange => _hasRevision ? new ChangeId(Revision, _changes - 1) : ChangeId.EndOf(Revision);
 
     /// <summary>Whether automatic compaction needs more time, needs more entries, or has nothing to drop.</summary>
@@ -170,7 +173,8 @@ internal sealed class KvState
 
     /// <summary>True if the quota allows a write.</summary>
     /// <param name="bytes">The bytes that the write stores.</param>
-    /// <param name="growthBytes">How much the write increases <see cref="LiveBytes"/>; defaults to <c>bytes</c>. Used since rules version 3.</param>
+    /// <param name="growthBytes">How much the write increases <see cref="LiveBytes"/>; defaults to <c>bytes</c>. Rules versions before 3 ignore this
+    /// argument.</param>
     internal bool HasCapacityFor(long bytes, long? growthBytes = null)
     {
         if (Limits.IsReadOnly || (IsV3 && growthBytes <= 0))
@@ -295,7 +299,8 @@ internal sealed class KvState
             Steps++;
         }
 
-        // Cap the excess that is charged to later entries, so that dropping one large revision does not stall compaction for long.
+        // Later entries pay for the events that this entry dropped beyond its share. Cap that debt, so that one large revision does not stall compaction for
+        // long.
         OwedTrims = Math.Clamp(-_share, 0, IsV3 ? 1000L * TrimsPerMs * PartsPerTrim : long.MaxValue);
         return true;
     }
@@ -303,7 +308,7 @@ internal sealed class KvState
     /// <summary>Raises the revision to at least the given value, and compacts all history.</summary>
     internal void BumpRevision(long revision) => CompactedRevision = Revision = Math.Max(Revision, revision);
 
-    /// <summary>Raises the applied index to at least the given value. Call it only between two entries.</summary>
+    /// <summary>Raises the applied index to at least the given value. Do not call this method while an entry is being applied.</summary>
     internal void BumpIndex(long index) => AppliedIndex = Math.Max(AppliedIndex, index);
 
     /// <summary>The whole state except the versions.</summary>

@@ -15,7 +15,7 @@ internal sealed record StateSummary
     /// <summary>History has been dropped up to this revision.</summary>
     internal required long DroppedRevision { get; init; }
 
-    /// <summary>How far earlier entries exceeded their limit on dropped events. The next entry's limit is reduced by this amount.</summary>
+    /// <summary>How much more history earlier entries dropped than they were allowed to. The next entry may drop that much less history.</summary>
     internal required long OwedTrims { get; init; }
 
     /// <summary>The last applied entry.</summary>

@@ -17,7 +17,8 @@ internal record struct VersionTotals
     /// <summary>Bytes of keys and values, including the key of each tombstone.</summary>
     internal long StoredBytes { get; private set; }
 
-    /// <summary>The number of keys that have a version, including deleted keys. The caller must update this count.</summary>
+    /// <summary>The number of keys that have a version, including deleted keys. The caller maintains this count; adding or removing a version does not change
+    /// it.</summary>
     internal long Keys { get; set; }
 
     internal long LiveKeys { get; private set; }
@@ -27,11 +28,12 @@ internal record struct VersionTotals
     /// <summary>The bytes charged to the quota for live versions since rules version 3.</summary>
     internal readonly long LiveCost => _liveBytes + (LiveKeys * KvLimits.VersionOverheadBytes);
 
-    /// <summary>The bytes charged to the quota for non-live versions since rules version 3. Excludes tombstones' keys, which take no extra memory.</summary>
+    /// <summary>The bytes charged to the quota for non-live versions since rules version 3. The keys of tombstones are not counted, because they take no extra
+    /// memory.</summary>
     internal readonly long HistoryCost
         => StoredBytes - _liveBytes - _tombstoneKeyBytes + (_superseded * KvLimits.VersionOverheadBytes) + (_tombstones * KvLimits.TombstoneBytes);
 
-    /// <summary><see cref="HistoryCost"/> before rules version 3.</summary>
+    /// <summary>The equivalent of <see cref="HistoryCost"/> for rules versions before 3.</summary>
     internal readonly long HistoryCostBeforeV3 => StoredBytes - _liveBytes + ((_superseded + _tombstones) * KvLimits.VersionOverheadBytesBeforeV3);
 
     /// <summary>Adds a key's next version.</summary>
@@ -71,8 +73,8 @@ internal record struct VersionTotals
         }
     }
 
-    /// <summary>Hashes a version's replicated data. The ordinal is packed into the same word as the key length. An ordinal of 0 thus leaves the hash the same
-    /// as in older builds, which had no ordinals.</summary>
+    /// <summary>Hashes a version's replicated data. The ordinal is packed into the same word as the key length. A version with ordinal 0 therefore has the same
+    /// hash as in older builds, which had no ordinals.</summary>
     private static UInt128 Hash(in KvItemSpan version)
     {
         VersionMetadata stamp = version.Stamp;

@@ -7,13 +7,14 @@ using RaftStore.Kv.State;
 namespace RaftStore.Kv.Store;
 
 /// <summary>The replicated state machine. One thread applies entries; any thread can read through <see cref="OpenReader"/>.</summary>
-/// <remarks>The keys are in native memory. <see cref="Dispose"/> frees that memory at once. Otherwise finalizers free it later.</remarks>
+/// <remarks>The keys are in native memory. <see cref="Dispose"/> frees the native memory at once. If the store is not disposed, finalizers free the memory
+/// later.</remarks>
 public sealed class KvStore : IDisposable
 {
     /// <summary>The state hash is recorded each time the applied index is a multiple of this.</summary>
     public const int RecordedHashInterval = 1000;
 
-    /// <summary>How many recorded hashes are kept. This is enough for two nodes to compare hashes while one lags by 15,000 entries.</summary>
+    /// <summary>How many recorded hashes are kept. With this many, two nodes can compare hashes even if one node lags by 15,000 entries.</summary>
     public const int MaxRecordedHashes = 16;
 
     /// <summary>See <see cref="CheckReaders"/>.</summary>
@@ -45,7 +46,7 @@ public sealed class KvStore : IDisposable
         _memoryBytes = state.Versions.MemoryBytes;
     }
 
-    /// <summary>The state after the last <see cref="Publish"/>. Any thread may read it, without a lock.</summary>
+    /// <summary>The state after the last <see cref="Publish"/>. Any thread may read this property without a lock.</summary>
     public KvView Current => Volatile.Read(ref _current);
 
     /// <summary>The approximate resident memory of keys and history in bytes, including memory that is not reclaimed yet. Thread-safe.</summary>
@@ -176,7 +177,7 @@ public sealed class KvStore : IDisposable
     }
 
     /// <summary>Prepares this state for a new cluster: raises the index and the revision, compacts all history, and publishes the result.</summary>
-    /// <param name="index">The new applied index; ignored if lower than the current index. Lease ids are derived from it.</param>
+    /// <param name="index">The new applied index; ignored if lower than the current index. Lease ids are derived from the applied index.</param>
     /// <param name="revision">The new revision, at most <see cref="BumpRevisionCommand.MaxRevision"/>; ignored if lower than the current revision.</param>
     public void Fork(long index, long revision)
     {
@@ -188,9 +189,9 @@ public sealed class KvStore : IDisposable
     }
 
     /// <summary>Opens a read scope on the latest view. Thread-safe.</summary>
-    /// <param name="continued">A previous reader that is still open. The new reader can list all changes that the previous reader can. Ignored if it belongs to
-    /// another store.</param>
-    /// <returns>Null once the store is disposed.</returns>
+    /// <param name="continued">An earlier reader to take over from, which must still be open. The new reader can list all changes that the earlier reader can.
+    /// A reader of another store is ignored.</param>
+    /// <returns>The reader, or null if the store is disposed.</returns>
     public KvReader? OpenReader(ReaderKind kind = ReaderKind.Client, KvReader? continued = null)
     {
         lock (_readers.Gate)
@@ -201,9 +202,10 @@ public sealed class KvStore : IDisposable
         }
     }
 
-    /// <summary>Frees dropped versions that no reader needs, and empties sparse segments. Replicated state is unchanged. Call it only between
-    /// entries.</summary>
-    /// <param name="maxVersions">Maximum number of versions to free or move, at about a microsecond each. Pass 0 to only check for work.</param>
+    /// <summary>Frees dropped versions that no reader needs, and empties sparse segments. Replicated state is unchanged. Do not call this method while an entry
+    /// is being applied.</summary>
+    /// <param name="maxVersions">Maximum number of versions to free or move, at about a microsecond each. Pass 0 to check whether there is work, without doing
+    /// any.</param>
     /// <param name="isMemoryShort">True to defragment more aggressively.</param>
     /// <returns>True if more can be done now.</returns>
     public bool Reclaim(int maxVersions, bool isMemoryShort)
@@ -235,14 +237,14 @@ public sealed class KvStore : IDisposable
         return false;
     }
 
-    /// <summary>Expires readers that pin compacted versions for too long. Call it every <see cref="ReaderCheckIntervalMs"/>. An idle client's reader then
-    /// expires after two seconds. If memory is low, any client or backup reader expires after half a second. Thread-safe.</summary>
+    /// <summary>Expires readers that pin compacted versions for too long. Call this method every <see cref="ReaderCheckIntervalMs"/>. At that interval, an idle
+    /// client's reader expires after two seconds. If memory is low, any client or backup reader expires after half a second. Thread-safe.</summary>
     public void CheckReaders(bool isMemoryShort) => _readers.Check(Current.FirstChange, isMemoryShort);
 
     /// <summary>Frees the store's memory as soon as all internal readers are disposed. No entry may be applied after this call.</summary>
     public void Dispose() => _readers.Close(_state.Versions.Dispose);
 
-    /// <summary>Makes everything applied since the last call visible to readers. Call it only between two entries.</summary>
+    /// <summary>Makes everything applied since the last call visible to readers. Do not call this method while an entry is being applied.</summary>
     public void Publish()
     {
         KvInvariant.Check(!_entry.IsOpen, "an entry was published before it was fully applied");

@@ -99,7 +99,7 @@ public sealed class AuthView : TableView
         IsEnabled = isEnabled;
         Content = content;
 
-        // No node proposes two accounts with the same number or token. Should duplicates occur anyway, lookups return the first account.
+        // Nodes never propose an account whose number or token is already in use. Should duplicates occur anyway, lookups return the first account.
         _byNumber = new Lazy<ImmutableSortedDictionary<long, CachedAccount>>(() =>
             Accounts.DistinctBy(account => account.Number).ToImmutableSortedDictionary(account => account.Number, account => new CachedAccount(account, this)));
         _bySecret = new Lazy<ImmutableSortedDictionary<string, AuthAccount>>(() =>
@@ -111,7 +111,7 @@ public sealed class AuthView : TableView
     /// <summary>The table's revision, which is incremented with each change.</summary>
     public long Revision { get; }
 
-    /// <summary>True if authentication is on. Otherwise every caller has all permissions.</summary>
+    /// <summary>True if authentication is on. While authentication is off, every caller has all permissions.</summary>
     public bool IsEnabled { get; }
 
     /// <summary>All users and tokens.</summary>

@@ -1,6 +1,6 @@
 namespace RaftStore.Kv.Tables;
 
-/// <summary>Records whether the store was compacted at revision 0. Doing so drops nothing, but a second attempt must fail, as in etcd.</summary>
+/// <summary>Records whether the store was compacted at revision 0. Compacting at revision 0 drops nothing, but must fail the second time, as in etcd.</summary>
 internal sealed class CompactionTable : StateTable
 {
     private static readonly CompactionView Never = new(isZeroCompacted: false);

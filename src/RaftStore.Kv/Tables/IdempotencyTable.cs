@@ -3,7 +3,8 @@ using System.Globalization;
 
 namespace RaftStore.Kv.Tables;
 
-/// <summary>The results of commands that had an idempotency key. Results are never evicted early. Instead, a full table rejects new keys.</summary>
+/// <summary>The results of commands that had an idempotency key. Results are never evicted early. When the table is full, new idempotency keys are
+/// rejected.</summary>
 /// <param name="leases">Tracks each session's settled idempotency keys: the keys whose results may be discarded.</param>
 internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
 {
@@ -19,7 +20,8 @@ internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
     /// <summary>How many expired results each idempotent command may evict. A command adds only one result, so eviction outpaces growth.</summary>
     private const int ForgottenAtOnce = 8;
 
-    /// <summary>Maximum number of settled results that one command evicts. The rest are evicted when they expire.</summary>
+    /// <summary>Maximum number of results that one command evicts because the client no longer needs them. Results beyond this limit are evicted when they
+    /// expire.</summary>
     private const int SettledAtOnce = 1000;
 
     private readonly SortedDictionary<IdempotencyKey, long> _byKey = [];
@@ -36,8 +38,8 @@ internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
     internal long ExtraBytes => _results.Count * ObjectBytes;
 
     /// <summary>True if the table accepts no more keys from this account. Anonymous callers (account 0) may fill the whole table.</summary>
-    /// <param name="quotaBytes">The store's quota. The records may use 1/16 of the quota, but at least 1 MiB. Their memory overhead has its own, equal
-    /// limit.</param>
+    /// <param name="quotaBytes">The store's quota. The records may use 1/16 of the quota, but at least 1 MiB. The objects that hold the records in memory may
+    /// use the same amount again.</param>
     internal bool IsFullFor(long account, long quotaBytes = long.MaxValue)
     {
         long maxBytes = Math.Clamp(quotaBytes / 16, 1 << 20, MaxBytes);
@@ -87,7 +89,7 @@ internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
         }
     }
 
-    /// <summary>Settles a session's keys up to this sequence number, and evicts their results.</summary>
+    /// <summary>Marks a session's results up to this sequence number as no longer needed, and evicts them.</summary>
     internal void Settle(long account, KvLease session, long upTo)
     {
         leases.Settle(session.Id, upTo);
@@ -112,7 +114,8 @@ internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
     }
 
     /// <summary>Limits an account's usage to the table's remaining free space, so one account can fill at most half of the table (Choudhury and Hahne, 1998).
-    /// Every account is also guaranteed a small minimum, so the table can grow to twice its <paramref name="capacity"/>.</summary>
+    /// Every account is also guaranteed a small share, even when the table is full. These guarantees let the table grow to twice its
+    /// <paramref name="capacity"/>.</summary>
     private static long ShareOf(long capacity, long used) => Math.Max(capacity - used, capacity / AuthView.MaxRecords);
 
     private void Remove(IdempotencyRecord result)
@@ -147,7 +150,7 @@ internal sealed class IdempotencyTable(LeaseTable leases) : StateTable
 }
 
 /// <summary>An idempotency key, and the account that it belongs to.</summary>
-/// <param name="Account">0 for anonymous callers, and for everybody under rules version 1.</param>
+/// <param name="Account">The account's number; 0 for anonymous callers. Under rules version 1, the number is always 0.</param>
 /// <param name="Text">The key as the client sent it; it has no spaces.</param>
 internal readonly record struct IdempotencyKey(long Account, string Text) : IComparable<IdempotencyKey>
 {

@@ -5,8 +5,9 @@ namespace RaftStore.Kv.Tables;
 /// <summary>A lease keeps its keys alive for at least <see cref="TtlMs"/> after each renewal. When the lease ends, its keys are deleted together.</summary>
 /// <param name="Id">Never 0. Ids that the store chooses are positive.</param>
 /// <param name="TtlMs">How long the lease lives after each renewal, in milliseconds of cluster time.</param>
-/// <param name="RenewedMs">Cluster time of its last renewal, or of its creation.</param>
-/// <param name="IsSingleKey">True if a put with a time to live created the lease. The lease belongs to that key alone, and is removed with the key.</param>
+/// <param name="RenewedMs">The cluster time at which the lease was created or last renewed.</param>
+/// <param name="IsSingleKey">True if a put with a time to live created the lease. A single-key lease belongs only to the put's key, and is removed with that
+/// key.</param>
 public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleKey)
 {
     /// <summary>The shortest time to live, in milliseconds. A shorter lease could expire during an election although its holder renews it in time.</summary>
@@ -33,11 +34,11 @@ public sealed record KvLease(long Id, long TtlMs, long RenewedMs, bool IsSingleK
     /// <summary>The encoding in snapshots and the state hash: 1 for a single-key lease, 2 for a session, otherwise 0.</summary>
     internal uint Kind => IsSingleKey ? 1U : IsSession ? 2U : 0;
 
-    /// <summary>The session's highest settled sequence number. Results up to this number may have been discarded, so late retries of those writes must not be
+    /// <summary>The sequence number up to which the session's results may have been discarded. A late retry of a write at or below this number must not be
     /// executed.</summary>
     internal long SettledUpTo { get; init; }
 
-    /// <summary>The lease's sort time in the expiry queue; see <see cref="LeaseTable"/>. Not part of the replicated state.</summary>
+    /// <summary>The lease's sort time in the expiry queue; see <see cref="LeaseTable"/>. This time is not replicated.</summary>
     internal long QueuedExpiryMs { get; init; }
 
     /// <summary>True if a lease can have this time to live.</summary>

@@ -7,8 +7,8 @@ namespace RaftStore.Kv.Tables;
 /// <remarks>A lease expires once its TTL has passed since its last renewal. Clients cannot renew while there is no leader, so each new leader extends all
 /// leases. The table records the time of this extension, and no lease ends during the grace period that follows (<see cref="LeaseExtension"/>).
 /// <para>An extension does not rebuild the expiry queue, so a lease may be queued with too early a time, but never too late a time. If the first lease in the
-/// queue has an outdated time, it is requeued. Otherwise it is the next to expire. All nodes therefore expire leases in the same order, even if their queues
-/// differ.</para></remarks>
+/// queue has an outdated time, the lease is requeued. If the first lease's time is correct, that lease is the next to expire. All nodes therefore expire leases
+/// in the same order, even if their queues differ.</para></remarks>
 internal sealed class LeaseTable : StateTable
 {
     private readonly SortedSet<(long QueuedExpiryMs, long Id)> _order = [];
@@ -66,7 +66,7 @@ internal sealed class LeaseTable : StateTable
     /// <summary>Restarts a lease's time to live at the given cluster time.</summary>
     internal void Renew(KvLease lease, long nowMs, long? ttlMs = null)
     {
-        // Skip redundant renewals. They are common: every write in a session renews its lease, and all entries of a batch have the same time.
+        // Skip redundant renewals. Redundant renewals are common: every write in a session renews its lease, and all entries of a batch have the same time.
         if (lease.RenewedMs == nowMs && (ttlMs ?? lease.TtlMs) == lease.TtlMs)
         {
             return;
@@ -78,9 +78,9 @@ internal sealed class LeaseTable : StateTable
         Put(Enqueue(renewed));
     }
 
-    /// <summary>Settles the idempotency keys of a session, if it still exists.</summary>
+    /// <summary>Records that a session's results may be discarded, up to a sequence number. Does nothing if the session has ended.</summary>
     /// <param name="id">The session's lease.</param>
-    /// <param name="sequence">The highest sequence number to settle.</param>
+    /// <param name="sequence">The sequence number of the last result that may be discarded.</param>
     internal void Settle(long id, long sequence)
     {
         if (Find(id) is { } lease && lease.SettledUpTo < sequence)
@@ -106,7 +106,7 @@ internal sealed class LeaseTable : StateTable
         }
     }
 
-    /// <summary>Removes a lease. Its keys are not deleted, and still carry the removed lease's id until they are next changed.</summary>
+    /// <summary>Removes a lease. The lease's keys are not deleted, and keep the lease's id until they are next changed.</summary>
     internal void Remove(KvLease lease)
     {
         _order.Remove((lease.QueuedExpiryMs, lease.Id));
@@ -122,7 +122,7 @@ internal sealed class LeaseTable : StateTable
     }
 
     /// <summary>Performs one step of the search for an expired lease.</summary>
-    /// <param name="ended">The expired lease; null if this step only corrected a lease's position in the expiry queue.</param>
+    /// <param name="ended">The expired lease; null if this call only moved a lease within the expiry queue.</param>
     /// <returns>False if no lease has ended.</returns>
     internal bool TryFindExpired(long nowMs, out KvLease? ended)
     {
@@ -217,10 +217,11 @@ internal sealed class LeaseTable : StateTable
 }
 
 /// <summary>Records when a new leader extended all leases.</summary>
-/// <param name="KeepsTimeLeft">True if leases keep their remaining TTL (since rules version 4). False if the extension restarts their full TTL.</param>
+/// <param name="KeepsTimeLeft">True if leases keep their remaining TTL (since rules version 4). False if the extension gives every lease its full TTL
+/// again.</param>
 internal readonly record struct LeaseExtension(long Term, long RenewedMs, bool KeepsTimeLeft = false)
 {
-    /// <summary>The grace period for lease holders to reconnect, in milliseconds. It is capped at the lease's TTL.</summary>
+    /// <summary>The grace period for lease holders to reconnect, in milliseconds. A lease's grace period is never longer than its TTL.</summary>
     internal const long GraceMs = 10_000;
 
     /// <summary>The cluster time at which a lease ends, unless it is renewed again.</summary>
@@ -252,7 +253,8 @@ public sealed class LeasesView : TableView
         Hash = unchecked(sum + Hash128.Of([(ulong)leader.Term, (ulong)leader.RenewedMs]) + (leader.KeepsTimeLeft ? 1UL : 0));
     }
 
-    /// <summary>The bytes charged to the quota for each lease. This approximates its size in memory, which is larger than its record.</summary>
+    /// <summary>The bytes charged to the quota for each lease. The charge approximates a lease's size in memory, which is larger than its size in a
+    /// snapshot.</summary>
     internal const int StoredBytesEach = 256;
 
     /// <summary>All leases, in the order of their ids.</summary>
@@ -293,7 +295,8 @@ public sealed class LeasesView : TableView
             unchecked((ulong)lease.Id), (ulong)lease.TtlMs, (ulong)lease.RenewedMs, lease.Kind, (ulong)lease.SettledUpTo, (ulong)lease.Owner,
         ]);
 
-    /// <summary>Reads a record, which holds either a lease or the leader's extension. For an extension, <paramref name="lease"/> is set to null.</summary>
+    /// <summary>Reads a record, which holds either a lease or the leader's extension. If the record does not hold a lease, the <paramref name="lease"/>
+    /// parameter is set to null.</summary>
     /// <returns>False if the record is invalid.</returns>
     internal static bool TryRead(ReadOnlySpan<byte> record, out LeaseExtension leader, out KvLease? lease)
     {

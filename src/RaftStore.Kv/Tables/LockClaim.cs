@@ -6,8 +6,8 @@ namespace RaftStore.Kv.Tables;
 /// <param name="Name">The lock's name.</param>
 /// <param name="Owner">A name that the client chooses; may be empty.</param>
 /// <param name="Lease">The claim's lease. The claim ends when this lease ends.</param>
-/// <param name="Ticket">The id of the last request for this claim. The id is negated once that request has received the fencing token. If a second request also
-/// receives the token, the ticket becomes 0, so that cancelling one of them cannot release the lock.</param>
+/// <param name="Ticket">The id of the last request for this claim. Once the request has received the fencing token, its id is stored as a negative number. If a
+/// second request also receives the token, the ticket becomes 0, so that cancelling one of them cannot release the lock.</param>
 /// <param name="Token">The fencing token, which is the revision at which the claim acquired the lock; 0 while waiting. Tokens only increase.</param>
 /// <remarks>
 /// A record in a snapshot:
@@ -21,7 +21,7 @@ namespace RaftStore.Kv.Tables;
 /// </remarks>
 public sealed record LockClaim(string Name, string Owner, long Lease, long Ticket, long Token)
 {
-    /// <summary>The longest name, and the longest owner, in bytes of UTF-8.</summary>
+    /// <summary>The maximum length of a lock name or an owner name, in bytes of UTF-8.</summary>
     public const int MaxTextBytes = 1024;
 
     private const int HeaderBytes = 28;

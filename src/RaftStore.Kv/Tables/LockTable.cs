@@ -40,7 +40,7 @@ internal sealed class LockTable : StateTable
         Put(claim);
     }
 
-    /// <summary>Updates a claim. Its lease, name and owner must be unchanged.</summary>
+    /// <summary>Updates a claim. The claim's lease, name and owner must be unchanged.</summary>
     internal void Change(LockClaim claim)
     {
         Count(Find(claim.Lease)!, -1);
@@ -103,7 +103,7 @@ internal sealed record LockQueue(ImmutableSortedDictionary<long, LockClaim> Clai
 {
     internal static readonly LockQueue Empty = new(ImmutableSortedDictionary<long, LockClaim>.Empty);
 
-    /// <summary>The claim that holds the lock. The queue must not be empty.</summary>
+    /// <summary>The claim that holds the lock. Read this property only if the queue has a claim.</summary>
     internal LockClaim Holder => Claims.First().Value;
 
     /// <summary>The lease of the last claim; 0 if there is none.</summary>

@@ -13,7 +13,7 @@ internal readonly record struct QuotaUsageDelta(long Bytes, long Keys)
 
 /// <summary>The quotas of prefixes, and their usage.</summary>
 /// <remarks>The quotas are sorted by prefix, and each links to its nearest enclosing quota. One binary search thus finds all quotas of a key. A write only
-/// changes counters, and allocates nothing. <see cref="Freeze"/> then updates the view for the quotas that have changed.</remarks>
+/// changes counters, and allocates nothing. <see cref="Freeze"/> later copies the changed quotas into the view.</remarks>
 internal sealed class QuotaTable : StateTable
 {
     private readonly List<Meter> _meters = [];
@@ -149,8 +149,8 @@ internal sealed class QuotaTable : StateTable
     }
 
     /// <summary>Finds the innermost quota of a key, given the key's insertion point in the sorted list.</summary>
-    /// <remarks>In sorted order, all strings with the same prefix are adjacent. So every quota that covers the key is either the preceding quota in the list or
-    /// a quota that encloses it.</remarks>
+    /// <remarks>In sorted order, all strings with the same prefix are adjacent. The search therefore checks only the quota just before the insertion point, and
+    /// the quotas that enclose that quota.</remarks>
     private Meter? Enclosing(int position, ReadOnlySpan<byte> key)
     {
         Meter? meter = position > 0 ? _meters[position - 1] : null;
@@ -171,7 +171,7 @@ internal sealed class QuotaTable : StateTable
         }
     }
 
-    /// <summary>One quota with its current usage. Only the table may change it.</summary>
+    /// <summary>One quota with its current usage. Only the table may change a meter.</summary>
     internal sealed class Meter(PrefixQuota quota)
     {
         internal ReadOnlyMemory<byte> Prefix { get; } = quota.Prefix;

@@ -28,7 +28,7 @@ internal sealed class StateTableSet
         _views = new TableViews(FreezeEach());
     }
 
-    /// <summary>The tables' size in a snapshot, in bytes. It also counts towards the quota.</summary>
+    /// <summary>The tables' size in a snapshot, in bytes. This size also counts towards the quota.</summary>
     internal long StoredBytes
     {
         get

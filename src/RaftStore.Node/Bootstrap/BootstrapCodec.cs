@@ -7,8 +7,8 @@ namespace RaftStore.Node.Bootstrap;
 /// <summary>Encodes and decodes a <see cref="BootstrapStatus"/>.</summary>
 public static class BootstrapCodec
 {
-    /// <summary>Maximum message length in bytes. A message with <see cref="MaxInitialMembers"/> members needs less than half of this limit, even with the
-    /// longest names and addresses.</summary>
+    /// <summary>Maximum message length in bytes. Even with the longest names and addresses, a message that lists the maximum number of members
+    /// (<see cref="MaxInitialMembers"/>) is under half this length.</summary>
     public const int MaxLengthBytes = 32 << 10;
 
     /// <summary>Maximum number of initial members. Every initial member becomes a voter, and more voters are not practical.</summary>

@@ -1,31 +1,33 @@
 namespace RaftStore.Node.Bootstrap;
 
-/// <summary>Bootstraps exactly one cluster from initial members with empty disks. It is a pure state machine: the caller sends the messages, writes the
+/// <summary>Bootstraps exactly one cluster from initial members with empty disks. This class is a pure state machine: the caller sends the messages, writes the
 /// identities and supplies the time. Not thread-safe.</summary>
 /// <remarks>
-/// <para>An initial member is <i>empty</i>, then <i>forming</i> cluster c, then <i>formed</i>; the last two states are recorded in its identity on disk. The
-/// first initial member by name is the coordinator. Every initial member repeatedly sends its <see cref="BootstrapStatus"/> to every other.</para>
+/// <para>An initial member goes through three states: <i>empty</i>, <i>forming</i> and <i>formed</i>. The last two states are recorded in the member's identity
+/// on disk, with the cluster id. The first initial member by name is the coordinator. Every initial member repeatedly sends its <see cref="BootstrapStatus"/>
+/// to every other.</para>
 /// <list type="number">
-/// <item>The coordinator waits until all initial members have met each other, all lists are equal and no member is formed. It then picks a random id c and
-/// persists "forming c".</item>
-/// <item>An initial member that learns c from the coordinator persists "forming c". Its next status message confirms c.</item>
+/// <item>The coordinator waits until all initial members have met each other, all lists are equal and no member is formed. The coordinator then picks a random
+/// cluster id c and persists "forming c".</item>
+/// <item>An initial member that learns c from the coordinator persists "forming c". The member confirms cluster id c in its next status message.</item>
 /// <item>Once every initial member has confirmed c, the coordinator persists "formed".</item>
-/// <item>If a member is forming c and meets a formed node of c, the member persists "formed". This is safe because no node is formed until all members have
-/// confirmed c.</item>
+/// <item>A member that is forming cluster c persists "formed" when it meets a formed member of c. Following a formed member is safe, because no node is formed
+/// until all members have confirmed the cluster id.</item>
 /// </list>
-/// <para>Only a formed node votes. <b>Why no node votes in two clusters:</b> let c and c' be two formed clusters. Every initial member of c' has persisted
-/// "forming c'". "Formed" is final, so no such member was formed in c before that. Nor can one return to c afterwards: only an earlier run of the coordinator
-/// could propose c again, and members ignore messages from earlier runs (<see cref="BootstrapPeer"/>). So a member that confirmed c' is never formed in
-/// c.</para>
-/// <para><b>Why the same members never form two clusters:</b> suppose that the coordinator of c is also an initial member of c'. A coordinator is the first
-/// member to be formed, so it is formed in c. As shown above, it cannot also confirm c' unless it lost its disk. Suppose that it did lose its disk. If no other
-/// member was formed, c had a single vote, which is not a quorum. If another member of both lists was formed, its "formed" status prevents c' from starting.
-/// Lists that only overlap can form two clusters, if the shared members are restarted with the second list before they are formed. Those members then vote only
-/// in the second cluster.</para>
-/// <para><b>Crashes:</b> a coordinator that restarts while forming continues with the same c. Each member list has one coordinator, so it gets only one id
-/// unless a disk is lost. If the coordinator restarts with a different list, it picks a new id. The arguments above then apply, with the new id as c'.</para>
-/// <para><b>Lost disks:</b> if a member that is not yet formed finds its own name in another formed cluster, it stops. It may have voted in that cluster and
-/// then lost its disk.</para>
+/// <para>Only a formed node votes. <b>Why no node votes in two clusters:</b> let c and d be two formed clusters. Every initial member of cluster d has
+/// persisted "forming d". The "formed" state is final, so a member that persisted "forming d" was not already formed in cluster c. A member that is forming
+/// cluster d cannot go back to cluster c either. Only a message sent before the coordinator restarted could propose c again, and members ignore such messages
+/// (<see cref="BootstrapPeer"/>). A member that confirmed cluster d is therefore never formed in cluster c.</para>
+/// <para><b>Why the same members never form two clusters:</b> suppose that the coordinator of cluster c is also an initial member of cluster d. A coordinator
+/// is the first member to be formed, so it is formed in c. As shown above, the coordinator cannot also confirm cluster d unless it lost its disk. Suppose that
+/// the coordinator did lose its disk. If only the coordinator was formed, cluster c had a single vote, which is not a quorum. If another member of both lists
+/// was formed, its "formed" status prevents cluster d from starting. Lists that only overlap can form two clusters, if the shared members are restarted with
+/// the second list before they are formed. The shared members then vote only in the second cluster.</para>
+/// <para><b>Crashes:</b> a coordinator that restarts while forming keeps the same cluster id. Each member list has one coordinator, so each list gets only one
+/// cluster id unless a disk is lost. If the coordinator restarts with a different list, it picks a new id. The proofs above cover this case, because the new id
+/// names a second cluster.</para>
+/// <para><b>Lost disks:</b> a member that is not yet formed stops if a different, formed cluster already lists its name. The member may have voted in the
+/// formed cluster and then lost its disk.</para>
 /// </remarks>
 public sealed class BootstrapProtocol
 {
@@ -81,7 +83,7 @@ public sealed class BootstrapProtocol
     public bool Receive(BootstrapStatus status, long nowMs) =>
         string.Equals(status.To, _name, StringComparison.Ordinal) && Find(status.From) is { } peer && peer.Receive(status, nowMs, _random);
 
-    /// <summary>The status to return to the sender of <paramref name="status"/>. Even a sender that is not an initial member gets a response, so that the
+    /// <summary>Builds the response to a status message. Even a sender that is not an initial member gets a response, so that the
     /// sender can compare the two member lists.</summary>
     public BootstrapStatus ResponseTo(BootstrapStatus status) =>
         Find(status.From) is null ? MakeStatus(status.From, challenge: 0, status.Challenge) : StatusFor(status.From);
@@ -128,7 +130,7 @@ public sealed class BootstrapProtocol
     /// <summary>Takes protocol steps until this node has to wait, is formed, or has to stop.</summary>
     /// <param name="makeDurable">Writes an identity and returns once it is durable. No messages may be sent meanwhile. If the callback throws, the identity may
     /// or may not be durable, and the node must stop.</param>
-    /// <returns>The next step; never <see cref="BootstrapAction.WriteIdentity"/>.</returns>
+    /// <returns>The next step, which is never <see cref="BootstrapAction.WriteIdentity"/> because this method writes identities itself.</returns>
     public BootstrapStep Advance(Action<NodeIdentity> makeDurable)
     {
         BootstrapStep step = Next();
@@ -277,6 +279,6 @@ public enum BootstrapAction
 }
 
 /// <summary>A result of <see cref="BootstrapProtocol.Next"/>.</summary>
-/// <param name="Identity">Set for <see cref="BootstrapAction.WriteIdentity"/> and <see cref="BootstrapAction.Formed"/>.</param>
+/// <param name="Identity">The node's identity, if the action is <see cref="BootstrapAction.WriteIdentity"/> or <see cref="BootstrapAction.Formed"/>.</param>
 /// <param name="Reason">For <see cref="BootstrapAction.Stop"/>: the last line to print.</param>
 public readonly record struct BootstrapStep(BootstrapAction Action, NodeIdentity? Identity = null, string? Reason = null);

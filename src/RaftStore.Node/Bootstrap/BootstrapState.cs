@@ -2,8 +2,8 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Bootstrap;
 
-/// <summary>Tracks a node from its start until it belongs to a cluster. It turns discovery steps into transitions, and responds to probes. It does no I/O and
-/// reads no clock: the caller writes the identities, and sends the messages and join requests. Thread-safe.</summary>
+/// <summary>Tracks a node from its start until it belongs to a cluster. This class decides what the node does after each round of discovery, and responds to
+/// probes. The class does no I/O and reads no clock: the caller writes the identities, and sends the messages and join requests. Thread-safe.</summary>
 public sealed class BootstrapState
 {
     private readonly Lock _gate = new();
@@ -141,7 +141,8 @@ public sealed class BootstrapState
         }
     }
 
-    // Omit other read replicas to keep the list short. This node must stay listed, without the read replica flag, which the bootstrap protocol lacks.
+    // Omit other read replicas to keep the list short. This node must stay in the list even if it is a read replica. Clear the read replica flag, because
+    // bootstrap messages have no field for it.
     private static Configuration ListOf(NodeIdentity identity) => new(identity.InitialMembers.Members
         .Where(member => !member.IsReadReplica || member.Id == identity.Node).Select(member => member with { IsReadReplica = false }));
 }

@@ -1,6 +1,6 @@
 namespace RaftStore.Node.Bootstrap;
 
-/// <summary>The only message of the bootstrap protocol. It is sent periodically, so losses and duplicates are harmless.</summary>
+/// <summary>The only message of the bootstrap protocol. The status is sent periodically, so losses and duplicates are harmless.</summary>
 public sealed record BootstrapStatus
 {
     /// <summary>The sender's name.</summary>
@@ -19,7 +19,7 @@ public sealed record BootstrapStatus
     /// <summary>The challenge that the receiver must echo. The sender trusts only messages that echo this challenge.</summary>
     public required ulong Challenge { get; init; }
 
-    /// <summary>The last challenge that the sender got from the receiver.</summary>
+    /// <summary>The receiver's most recent challenge, which the sender echoes back.</summary>
     public required ulong Echo { get; init; }
 
     /// <summary>The sender's initial cluster, or the members of its cluster if <see cref="IsFormed"/>.</summary>
@@ -31,6 +31,6 @@ public sealed record BootstrapStatus
     /// <summary>True if the sender's cluster is formed.</summary>
     public required bool IsFormed { get; init; }
 
-    /// <summary>The initial members that the sender has verified. Each is alive, has the same member list, and is not formed yet.</summary>
+    /// <summary>The initial members that the sender has verified. A verified member is alive, has the same member list, and is not formed yet.</summary>
     public required ImmutableArray<string> Met { get; init; }
 }

@@ -1,6 +1,6 @@
 namespace RaftStore.Node.Bootstrap;
 
-/// <summary>Turns the initial members in <c>--cluster</c> into a configuration. Only this class assigns their ids.</summary>
+/// <summary>Turns the initial members in <c>--cluster</c> into a configuration. Only this class assigns the initial members' ids.</summary>
 public static class InitialCluster
 {
     /// <summary>Sorts the members by name (ordinal) and assigns the ids 1…n, so that the ids do not depend on the order of the list.</summary>

@@ -3,16 +3,17 @@ using RaftStore.Node.Messages;
 namespace RaftStore.Node.Bootstrap;
 
 /// <summary>Discovers the initial members or an existing cluster through DNS, for a node with an empty data directory. All initial members end up with the same
-/// list. It does no I/O and reads no clock: the caller sends the probes. Thread-safe.</summary>
+/// list. This class does no I/O and reads no clock: the caller sends the probes. Thread-safe.</summary>
 /// <remarks>
 /// <para>In each round, a node probes the nodes listed in DNS, the nodes it has met before, and the nodes that have probed it. Each node responds with its
-/// <em>choice</em>: its proposed list of initial members. If any known node is firm, this node adopts that node's choice. Otherwise it chooses the first N
-/// known nodes by name. A node becomes <em>firm</em> once all known nodes agree with its choice. Only rounds that began after it made the choice count. Only a
-/// firm node runs <see cref="BootstrapProtocol"/>.</para>
-/// <para><b>Why two nodes cannot bootstrap different lists once one has probed the other:</b> suppose that node m is firm on list L, and that m probed node x
-/// in the round that made m firm. Node x must have reported L, so x can choose another list L' only after m has chosen L. The probe also made m known to x. To
-/// become firm on L', x must therefore probe m after choosing L'. But m then reports L, so x cannot become firm on L'. ADR 10 has the full argument and its
-/// limits.</para>
+/// <em>choice</em>: its proposed list of initial members. If any known node is firm, this node adopts that node's choice. If no node is firm, this node sorts
+/// the known nodes by name and chooses the first <see cref="Expect"/> nodes. A node becomes <em>firm</em> (commits to its choice) once all known nodes agree
+/// with that choice. Agreement counts only in rounds that began after the node made its choice. A node must be firm before it runs
+/// <see cref="BootstrapProtocol"/>.</para>
+/// <para><b>Once one node has probed another, the two cannot bootstrap different lists.</b> Suppose that node A became firm in a round in which it probed node
+/// B. Node B agreed with A's list in that round, so B can only choose a different list later. The probe also made node A known to node B. To become firm on a
+/// different list, node B must therefore probe node A. Node A still reports its own list, so node B cannot become firm on a different one. ADR 10 has the full
+/// argument and its limits.</para>
 /// </remarks>
 public sealed class PeerDiscovery
 {

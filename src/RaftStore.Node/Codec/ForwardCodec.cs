@@ -15,7 +15,8 @@ internal static class ForwardCodec
     /// <summary>The length of a sampled command's trace context in a frame, in bytes.</summary>
     public const int TraceBytes = sizeof(uint) + TraceIdBytes + SpanIdBytes;
 
-    /// <summary><see cref="ForwardedCommand.RecordsOrigin"/> is sent in the top bit of the timeout field. Older builds reject this bit.</summary>
+    /// <summary><see cref="ForwardedCommand.RecordsOrigin"/> is sent in the top bit of the timeout field. Older builds reject a message that has this bit
+    /// set.</summary>
     private const uint RecordsOriginBit = 1u << 31;
 
     private const int TraceIdBytes = 16;
@@ -31,7 +32,7 @@ internal static class ForwardCodec
         => ResultHeaderBytes + (result.Outcome == ForwardOutcome.Applied ? (int)result.Result.EncodedBytes : 0);
 
     /// <summary>Encodes commands.</summary>
-    /// <param name="traces">The spans of the sampled commands, by position in <paramref name="commands"/>. Empty unless the receiver accepts trace
+    /// <param name="traces">The spans of the sampled commands, by position in <paramref name="commands"/>. Pass no spans unless the receiver accepts trace
     /// contexts.</param>
     public static PeerFrame Encode(
         FrameEnvelope envelope, ReadOnlySpan<ForwardedCommand> commands, ReadOnlySpan<(int Position, ActivityContext Parent)> traces = default)

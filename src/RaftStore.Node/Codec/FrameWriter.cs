@@ -2,7 +2,7 @@ using System.Buffers.Binary;
 
 namespace RaftStore.Node.Codec;
 
-/// <summary>Writes the head of a frame from start to end. <c>WIRE.md</c> shows the layouts.</summary>
+/// <summary>Writes the fields of a frame's head in order. <c>WIRE.md</c> shows the layouts.</summary>
 internal ref struct FrameWriter
 {
     private const byte BodyVersion = 1;

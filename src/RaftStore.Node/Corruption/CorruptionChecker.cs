@@ -6,12 +6,12 @@ namespace RaftStore.Node.Corruption;
 
 /// <summary>Detects a corrupt state by comparing state hashes with the other members at equal applied indexes. If this node's state is corrupt, the node
 /// quarantines itself. Event loop only.</summary>
-/// <remarks>A read replica checks its state against the other members' hashes, but they ignore the replica's hash. Otherwise corrupt replicas could outvote the
-/// voters, and silent replicas would delay every decision.</remarks>
+/// <remarks>A read replica checks its state against the other members' hashes, but the other members ignore the replica's hash. If replicas' hashes counted,
+/// corrupt replicas could outvote the voters, and unresponsive replicas would delay every decision.</remarks>
 internal sealed class CorruptionChecker(LoopContext context, Applier applier) : LoopComponent
 {
     /// <summary>How often each member reports its hash, even if the hash has not changed. Periodic reports handle lost messages, new connections and idle
-    /// clusters. They cost a few dozen bytes per second per member.</summary>
+    /// clusters. The reports cost a few dozen bytes per second per member.</summary>
     private const int ReportMs = 1000;
 
     /// <summary>The maximum number of applied indexes for which reported hashes are kept. This is twice what one node records, to leave room for reports from
@@ -59,7 +59,7 @@ internal sealed class CorruptionChecker(LoopContext context, Applier applier) : 
         KvView view = store.Current;
         if (view.AppliedIndex > 0 && view.AppliedIndex == _appliedAtReport)
         {
-            // The cluster is idle, so all members that are up to date are at this index.
+            // The cluster is idle, so every up-to-date member has the same applied index as this node.
             Broadcast(new StateHash(view.AppliedIndex, view.Hash), wantsResponse: false);
         }
         else if (store.RecordedHashes is { Count: > 0 } recorded)

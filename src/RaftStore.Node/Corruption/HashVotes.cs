@@ -18,7 +18,7 @@ internal sealed class HashVotes
     /// of the responses is enough if at least three members responded. Without a majority, all members that disagree are quarantined.</summary>
     /// <param name="isOver">True if the timeout for responses has passed.</param>
     /// <param name="verdict">Why this node's state is corrupt; null if it is not.</param>
-    /// <returns>False if it is too early to decide.</returns>
+    /// <returns>False if too few hashes have arrived to decide.</returns>
     public bool TryDecide(long index, int members, bool isOver, out DivergenceReport? verdict)
     {
         verdict = null;

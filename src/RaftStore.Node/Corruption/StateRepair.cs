@@ -5,10 +5,11 @@ using RaftStore.Node.Snapshots;
 namespace RaftStore.Node.Corruption;
 
 /// <summary>Persists the quarantine mark, and replaces a quarantined node's state with the leader's. Event loop only.</summary>
-/// <remarks> Once a repair begins, nothing is applied after the current batch. The leader sends a snapshot that covers at least that batch. The snapshot
-/// replaces the state, and applying resumes. The log, term and vote are never touched, so this node keeps acknowledging and voting. The snapshot request does
-/// not use <see cref="PeerRpc"/>, because the response has many chunks. The request is repeated if the leader changes or no chunk arrives for a while. The
-/// quarantine mark is removed last, once the leader's snapshot is durable and loaded. A crash at any point leaves either the mark or a repaired state.
+/// <remarks> Once a repair begins, nothing is applied after the current batch. The leader sends a snapshot that includes at least every entry that this node
+/// has applied. The snapshot replaces the state, and applying resumes. The log, term and vote are never touched, so this node keeps acknowledging and voting.
+/// The snapshot request does not use <see cref="PeerRpc"/>, because the response has many chunks. The request is repeated if the leader changes or no chunk
+/// arrives for a while. The quarantine mark is removed last, once the leader's snapshot is durable and loaded. A crash at any point leaves either the mark or a
+/// repaired state.
 /// </remarks>
 internal sealed class StateRepair : LoopComponent
 {
@@ -62,7 +63,8 @@ internal sealed class StateRepair : LoopComponent
 
     /// <summary>Starts a repair at an operator's request, unless a repair is already in progress.</summary>
     /// <param name="trusts">True to accept this node's state as it is, instead of copying the leader's.</param>
-    /// <returns><see cref="AdminResult.Repairing"/>, or why the repair cannot start; <see cref="AdminResult.TimedOut"/> if no leader is known.</returns>
+    /// <returns><see cref="AdminResult.Repairing"/>, or the reason why the repair cannot start. If no leader is known, the result is
+    /// <see cref="AdminResult.TimedOut"/>.</returns>
     public AdminResult Begin(bool trusts)
     {
         if (_context.Divergence is not { } report)
@@ -131,8 +133,8 @@ internal sealed class StateRepair : LoopComponent
                 return;
             }
 
-            // When a snapshot is due, start a repair. The log must be truncated eventually, but a snapshot of the local state would preserve and spread the
-            // corruption.
+            // When a snapshot is due, start a repair instead of taking the snapshot. The log must be truncated eventually, but a snapshot of the local state
+            // would preserve and spread the corruption.
             if (_isRequested || (_scheduler.IsDue && _context.Core.IsInContactWithLeader))
             {
                 Fetch();

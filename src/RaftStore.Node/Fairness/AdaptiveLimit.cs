@@ -37,7 +37,7 @@ public sealed class AdaptiveLimit(long minSeats, long maxSeats, TimeSpan targetD
     /// <param name="cost">The request's seats.</param>
     /// <param name="grantedUs">When the request got its seats, in microseconds since 1970.</param>
     /// <param name="nowUs">When the request ended, on the same clock.</param>
-    /// <param name="isBinding">True if requests are waiting for seats. The limit grows only in that case.</param>
+    /// <param name="isBinding">True if requests are waiting for seats. The limit grows only while requests are waiting.</param>
     /// <returns>True if the request was delayed by more than the target.</returns>
     internal bool Record(long cost, long grantedUs, long nowUs, bool isBinding)
     {
@@ -58,7 +58,8 @@ public sealed class AdaptiveLimit(long minSeats, long maxSeats, TimeSpan targetD
         double growth = (((2.0 * _baseUs) + _targetUs) / latencyUs) - 1;
         if (growth < 0 || (isBinding && _drainsSinceUs == NotDraining && grantedUs >= _refilledUs))
         {
-            // The costs of one round trip's requests add up to the limit, so the limit at most doubles or halves per round trip.
+            // Each request changes the limit by at most its own cost. The requests of one round trip together cost about as much as the limit, so the limit at
+            // most doubles or halves per round trip.
             _seats = Math.Clamp(_seats + (cost * Math.Clamp(growth, -0.5, 1)), minSeats, maxSeats);
             _wasHigh |= _seats > 2 * minSeats;
         }
@@ -71,13 +72,14 @@ public sealed class AdaptiveLimit(long minSeats, long maxSeats, TimeSpan targetD
         long applyUs = applyTimeUs();
         if (!_wasHigh && applyUs - _periodStartApplyUs < BusyShare * (nowUs - _periodStartUs))
         {
-            // The load was light, so the period's lowest latency is the new base. A new leader, or a slower link or disk, may have raised it.
+            // The load was light, so the period's lowest latency is the new base latency. The base latency can rise after a leader change, or if a link or disk
+            // slows down.
             _baseUs = _periodMinUs;
         }
         else if (_wasHigh && _periodMinUs > (1.5 * _baseUs) + (_targetUs / 2))
         {
-            // The queues never emptied in this period. Drain them for one round trip, as BBR's ProbeRTT does. Otherwise another node would mistake the queuing
-            // delay for base latency, and lengthen the queues further.
+            // The queues never emptied in this period. Drain the queues for one round trip, as BBR congestion control does in ProbeRTT. Without the drain,
+            // another node would mistake the queuing delay for base latency, and lengthen the queues further.
             _drainsSinceUs = nowUs;
         }
 

@@ -8,8 +8,8 @@ namespace RaftStore.Node.Fairness;
 /// multiplied by the number of queues that its client occupies, so more connections do not give a client a larger share.</remarks>
 internal sealed class FairQueue
 {
-    /// <summary>Bits in a queue number. The chance that busy connections occupy all of another connection's queues is 0.2 % for 500 busy connections, and below
-    /// 1e-13 for one.</summary>
+    /// <summary>Bits in a queue number. With 500 busy connections, the chance that they occupy all queues of another connection is 0.2 %. With one busy
+    /// connection, the chance is below 1e-13.</summary>
     private const int QueueBits = 13;
 
     private const int HandSize = 4;
@@ -50,7 +50,7 @@ internal sealed class FairQueue
         }
     }
 
-    /// <summary>Removes the next request, and charges its cost. A request must be waiting.</summary>
+    /// <summary>Removes the next request, and charges its cost. Call this method only if a request is waiting.</summary>
     public QueuedRequest Dequeue()
     {
         FlowQueue queue = _active.Dequeue();
@@ -85,7 +85,7 @@ internal sealed class FairQueue
         .Where(queue => queue.Requests.Last!.Value is { MaxWaitMs: not null } last && (last.Bytes > 0 || !needsBytes))
         .MaxBy(queue => queue.Cost * _clients[queue.Owner!].Queues);
 
-    /// <summary>Clears the queues' accumulated costs, and frees their memory. No request may be waiting.</summary>
+    /// <summary>Clears the queues' accumulated costs, and frees their memory. Call this method only if no request is waiting.</summary>
     public void Reset()
     {
         _queues.Clear();
@@ -169,7 +169,7 @@ internal sealed class FairQueue
         /// <summary>The client that sent the queue's most recently scheduled request.</summary>
         public string? Owner { get; set; }
 
-        /// <summary>The cost multiplier: how many queues the owner occupied when the queue was last scheduled.</summary>
+        /// <summary>The multiplier for request costs: the number of queues that this queue's client occupied when this queue was last scheduled.</summary>
         public int Weight { get; set; }
 
         /// <summary>The virtual start time of the first request.</summary>

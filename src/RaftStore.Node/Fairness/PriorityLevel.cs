@@ -38,7 +38,7 @@ public sealed class PriorityLevel : IDisposable
     /// <summary>Creates an idle level.</summary>
     /// <param name="name">The name in metrics and messages.</param>
     /// <param name="limit">The number of seats.</param>
-    /// <param name="time">The clock. It affects only scheduling, never correctness.</param>
+    /// <param name="time">The clock, which affects only scheduling, never correctness.</param>
     public PriorityLevel(string name, AdaptiveLimit limit, TimeProvider time)
     {
         (Name, _limit, _time) = (name, limit, time);
@@ -49,13 +49,14 @@ public sealed class PriorityLevel : IDisposable
     /// <summary>The name in metrics and messages.</summary>
     public string Name { get; }
 
-    /// <summary>The maximum number of waiting requests. It has the same default as <see cref="NodeOptions.MaxWaiters"/>.</summary>
+    /// <summary>The maximum number of waiting requests. The default is the same as for <see cref="NodeOptions.MaxWaiters"/>.</summary>
     public int MaxWaiting { get; init; } = 100_000;
 
     /// <summary>The maximum memory of the waiting requests, in bytes.</summary>
     public long MaxWaitingBytes { get; init; } = long.MaxValue;
 
-    /// <summary>A less urgent level that competes for the CPU. It is throttled if it has waiting requests while this level's latency is high.</summary>
+    /// <summary>A less urgent level that competes for the CPU. When this level's latency is high, the background level is throttled if it has waiting
+    /// requests.</summary>
     public PriorityLevel? Background { get; init; }
 
     /// <summary>True if a new request need not wait.</summary>
@@ -76,14 +77,14 @@ public sealed class PriorityLevel : IDisposable
     /// <summary>Resumes a dispatched or rejected request. Uses the thread pool's global queue, so that the request does not overtake other work.</summary>
     internal Action<QueuedRequest> Resume { get; init; } = static request => ThreadPool.UnsafeQueueUserWorkItem(request, preferLocal: false);
 
-    /// <summary>Monotonic microseconds, roughly since 1970.</summary>
+    /// <summary>The current time on a monotonic clock, in microseconds since approximately 1970.</summary>
     internal long NowUs => _startedUs + (_time.GetElapsedTime(_startedTimestamp).Ticks / TimeSpan.TicksPerMicrosecond);
 
-    /// <summary>The effective seat limit. It is halved while the level is throttled, so that the level never occupies all processors.</summary>
+    /// <summary>The effective seat limit. The limit is halved while the level is throttled, so that the level never occupies all processors.</summary>
     private long Limit => _pacer.IsPacing ? (_limit.Seats + 1) / 2 : _limit.Seats;
 
-    /// <summary>Takes seats without waiting. If that fails, await a <see cref="QueuedRequest"/>.</summary>
-    /// <remarks>Threads that race for the last seat may all get it. The limit is approximate anyway.</remarks>
+    /// <summary>Takes seats without waiting. If no seat is free, await a <see cref="QueuedRequest"/>.</summary>
+    /// <remarks>Threads that race for the last seat may all get it. Exceeding the seat limit slightly is harmless, because the limit is approximate.</remarks>
     public bool TryTake(long cost, out ConcurrencyPermit seats)
     {
         bool isFree = HasFreeSeat;
@@ -121,7 +122,8 @@ public sealed class PriorityLevel : IDisposable
                 FairQueue.FlowQueue? queue = _fairQueue.MostExpensiveQueue(needsBytes: _fairQueue.Count <= MaxWaiting);
                 if (queue is null)
                 {
-                    // These requests continue partly sent responses, so they cannot be rejected. The stream and connection limits bound their number.
+                    // The remaining requests continue partly sent responses, so they cannot be rejected. The limits on streams and connections bound the number
+                    // of such requests.
                     break;
                 }
 
@@ -129,7 +131,7 @@ public sealed class PriorityLevel : IDisposable
                 Reject(_fairQueue.Drop(queue, isFirst: false), QueueRejection.QueueFull, backlogUs, request.ArrivedUs);
             }
 
-            // The exchange is a full fence: either Release sees this request, or Dispatch sees the released seats.
+            // Interlocked.Exchange is a full memory barrier: either Release sees this request, or Dispatch sees the released seats.
             Interlocked.Exchange(ref _waiting, _fairQueue.Count);
             Dispatch(request.ArrivedUs);
             if (!_isSweeping)
@@ -158,7 +160,7 @@ public sealed class PriorityLevel : IDisposable
         }
     }
 
-    /// <summary>Releases the seats at the end of a time slice. If the level is throttled, the release is delayed.</summary>
+    /// <summary>Releases the seats at the end of a time slice. If the level is throttled, the seats are released only after a pause.</summary>
     internal void EndTimeSlice(ConcurrencyPermit seats, long ranUs, long extraCost)
     {
         TimeSpan pause;

@@ -41,13 +41,14 @@ public sealed class QueuedRequest(PriorityLevel level, RequestFlowId flow, long 
     /// <summary>The memory that the request holds while it waits, in bytes.</summary>
     public int Bytes { get; init; }
 
-    /// <summary>How long the request may wait, in milliseconds. If null, the request is never rejected.</summary>
+    /// <summary>How long the request may wait, in milliseconds. A request without a maximum wait is never rejected.</summary>
     public long? MaxWaitMs { get; init; }
 
-    /// <summary>The run time that counts as one unit of extra cost. If set, the seats are held for one time slice: until the caller's next await.</summary>
+    /// <summary>The run time that counts as one unit of extra cost. If this property is set, the seats are released automatically at the caller's next await,
+    /// which ends the time slice.</summary>
     public TimeSpan? TimePerCost { get; init; }
 
-    /// <summary>The granted seats. The caller must release them, unless <see cref="TimePerCost"/> is set.</summary>
+    /// <summary>The granted seats. The caller must release the seats, unless <see cref="TimePerCost"/> is set.</summary>
     public ConcurrencyPermit Seats { get; internal set; }
 
     /// <summary>Why the request was rejected.</summary>
@@ -56,7 +57,7 @@ public sealed class QueuedRequest(PriorityLevel level, RequestFlowId flow, long 
     /// <summary>After a rejection: how long the oldest request in the same queue had waited, in milliseconds.</summary>
     public long BacklogMs { get; internal set; }
 
-    /// <summary>Used by <c>await</c>. False until the request has been awaited.</summary>
+    /// <summary>Used by <c>await</c>. The value is false at first, so that <c>await</c> always queues the request.</summary>
     public bool IsCompleted => _continuation is not null;
 
     internal long ArrivedUs { get; set; }

@@ -5,7 +5,7 @@ namespace RaftStore.Node.Fairness;
 /// the queues are short. The only remedy is to leave processors idle, as CockroachDB's elastic CPU limiter does for backups.</remarks>
 internal sealed class ScanPacer
 {
-    /// <summary>The maximum ratio of pause to run time. With this value, a throttled seat still works at least a fifth of the time.</summary>
+    /// <summary>The maximum ratio of pause to run time. At this ratio, throttled reads still run for at least a fifth of the time.</summary>
     private const double MaxFactor = 4;
 
     /// <summary>The half-life of the pause length, while no further slow request is reported.</summary>
@@ -14,18 +14,18 @@ internal sealed class ScanPacer
     /// <summary>Throttling ends when the ratio of pause to run time falls below this value, two to four seconds after the last slow request.</summary>
     private const double MinFactor = 0.25;
 
-    /// <summary>The shortest pause. Timers are too coarse for shorter pauses, so those accumulate until they reach this length.</summary>
+    /// <summary>The shortest pause. Timers are too coarse for shorter pauses, so short pauses are added up until their total reaches this length.</summary>
     private const long MinPauseUs = 2000;
 
-    /// <summary>The longest pause. It is capped because a pause also delays clients that cause little load.</summary>
+    /// <summary>The longest pause. Pauses are capped because a pause also delays clients that cause little load.</summary>
     private const long MaxPauseUs = 20_000;
 
     private double _factor;
     private long _raisedUs;
     private long _owedUs;
 
-    /// <summary>True while throttling. Set by a slow request, and cleared by the first time slice after the pauses have decayed. Any thread may read
-    /// this.</summary>
+    /// <summary>True while throttling. A slow request starts the throttling. Throttling ends at the first time slice after the pauses have decayed. Any thread
+    /// may read this property.</summary>
     public bool IsPacing => _factor > 0;
 
     /// <summary>Lengthens the pauses, because a request was slow.</summary>

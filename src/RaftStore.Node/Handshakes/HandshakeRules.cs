@@ -3,8 +3,8 @@ using RaftStore.Node.Messages;
 namespace RaftStore.Node.Handshakes;
 
 /// <summary>This node's identity in handshakes.</summary>
-/// <param name="Cluster">None until the cluster is formed.</param>
-/// <param name="Id">None until the cluster is formed.</param>
+/// <param name="Cluster">The cluster's id; none until the cluster is formed.</param>
+/// <param name="Id">This node's id; none until the cluster is formed.</param>
 /// <param name="Name">The node's unique name in the cluster.</param>
 /// <param name="ClientAddress">The advertised client URL.</param>
 /// <param name="PeerAddress">The advertised peer address, host:port.</param>
@@ -213,8 +213,8 @@ public static class HandshakeRules
     };
 }
 
-/// <summary>The remote end of a connection is not the expected node, or violates the protocol. The only effect is that the connection is closed.</summary>
-/// <param name="refusal">The reason, if the other side refused.</param>
+/// <summary>The remote end of a connection is not the expected node, or violates the protocol. This exception only closes the connection.</summary>
+/// <param name="refusal">The peer's reason for refusing the handshake, if it refused.</param>
 public sealed class HandshakeException(string message, HandshakeRefusal refusal = HandshakeRefusal.None) : Exception(message)
 {
     /// <summary>The peer's reason for refusing the handshake; none if this node aborted the handshake itself.</summary>

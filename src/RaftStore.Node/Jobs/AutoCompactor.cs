@@ -7,8 +7,8 @@ namespace RaftStore.Node.Jobs;
 /// are no writes, the leader appends empty entries until all history has expired. Event loop only.</summary>
 internal sealed class AutoCompactor(LoopContext context, JobProposer proposer, Applier applier) : LoopComponent
 {
-    /// <summary>The interval between entries that only drop history. An entry drops history in proportion to the time since the previous entry, up to a maximum
-    /// of 32 ms. A longer interval would therefore slow down compaction.</summary>
+    /// <summary>The interval between entries that only drop history. The amount of history that an entry drops is proportional to the time since the previous
+    /// entry, but at most 32 ms count. An interval above 32 ms would slow down compaction.</summary>
     private const int DropIntervalMs = 32;
 
     /// <summary>The minimum interval between entries that only advance the time. History may be kept a second longer than necessary.</summary>

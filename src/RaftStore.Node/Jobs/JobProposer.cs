@@ -15,8 +15,9 @@ internal sealed class JobProposer(LoopContext context, LogState log, Applier app
     public bool IsFree => context.IsLeader && applier.Store is not null && applier.Last.Term == context.Core.Term
         && (_last.Term != context.Core.Term || _last.Index <= applier.Last.Index);
 
-    /// <summary>Proposes a command if <see cref="IsFree"/> is true and there is enough disk space and memory. Otherwise the job must retry later.</summary>
-    /// <returns>True if the command was appended. A leader change may still lose the command; the new leader's job then proposes it again.</returns>
+    /// <summary>Proposes a command if <see cref="IsFree"/> is true and there is enough disk space and memory. If the command is not proposed, the job must
+    /// retry later.</summary>
+    /// <returns>True if the command was appended. If the command is lost in a leader change, the same job on the new leader proposes it again.</returns>
     public bool TryPropose<TCommand>(TCommand command)
         where TCommand : IKvCommand, allows ref struct
     {
@@ -30,7 +31,7 @@ internal sealed class JobProposer(LoopContext context, LogState log, Applier app
     }
 
     /// <summary>Proposes an entry without a command, which only advances the cluster time and drops history.</summary>
-    /// <param name="freesSpace">True if the entry shrinks the store. Such an entry may use part of the log's reserve.</param>
+    /// <param name="freesSpace">True if the entry shrinks the store. An entry that frees space may use part of the log's reserve.</param>
     public bool TryProposeEmpty(bool freesSpace) => IsFree && TryPropose(default, freesSpace);
 
     private bool TryPropose(ReadOnlyMemory<byte> command, bool freesSpace)

@@ -11,11 +11,11 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
     /// TTL.</summary>
     private const int TimeIntervalMs = 1000;
 
-    /// <summary>How many leases and keys one entry may expire while expiry is on time. A small limit keeps other writes from stalling when thousands of leases
-    /// expire at once.</summary>
+    /// <summary>How many leases and keys one entry may expire, unless expiry is overdue. A small limit keeps other writes from stalling when thousands of
+    /// leases expire at once.</summary>
     private const int MinWork = 16;
 
-    /// <summary>When expiry is overdue, each delay of this many milliseconds lets an entry expire one more lease or key.</summary>
+    /// <summary>An entry may expire one extra lease or key each time expiry falls this many milliseconds further behind.</summary>
     private const int OverdueMsPerWork = 8;
 
     private long _seenIndex = -1;
@@ -34,8 +34,8 @@ internal sealed class LeaseExpirer(LoopContext context, JobProposer proposer, Ap
             return;
         }
 
-        // Estimate the current cluster time as the last applied entry's time plus the time since it was applied. The estimate may be low, which only delays
-        // expiry.
+        // Estimate the current cluster time: take the last applied entry's timestamp, and add the time that has passed since that entry was applied. If the
+        // estimate is too low, leases merely expire later.
         long idleMs = context.NowMs - _seenMs;
         long overdueMs = applier.ClusterTimeMs + idleMs - store.ExpiryMs(context.Core.Term);
         if (overdueMs >= 0 || (store.HasLeases && idleMs >= TimeIntervalMs))

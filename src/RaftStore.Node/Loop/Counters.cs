@@ -1,7 +1,7 @@
 namespace RaftStore.Node.Loop;
 
-/// <summary>The counters behind <see cref="NodeCounters"/>. Only the event loop writes them, unless marked otherwise. Any thread may read them, but may see
-/// slightly stale values.</summary>
+/// <summary>The counters behind <see cref="NodeCounters"/>. Only the event loop writes the counters, unless marked otherwise. Any thread may read the counters,
+/// but may see slightly stale values.</summary>
 internal sealed class Counters
 {
     private long _framesRefused;

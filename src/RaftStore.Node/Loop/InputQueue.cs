@@ -3,8 +3,9 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Loop;
 
-/// <summary>The event loop's input queue. Any thread may add inputs. The loop takes them all at once, by swapping two arrays under a short lock. Requests are
-/// limited by count and bytes, frames by bytes. Completions need no limit, because the work that causes them is already limited.</summary>
+/// <summary>The event loop's input queue. Any thread may add inputs. The loop takes all queued inputs at once, by swapping two arrays under a short lock. The
+/// queue limits the number of requests, their total size, and the total size of frames. Completions need no limit, because the work that causes them is already
+/// limited.</summary>
 internal sealed class InputQueue(NodeOptions options)
 {
     /// <summary>Maximum bytes of waiting frames: eight peers with a full window of 8 MiB each. Further frames are dropped, and the protocol treats them as
@@ -167,7 +168,8 @@ internal sealed class InputQueue(NodeOptions options)
     }
 
     /// <summary>Waits until there is input, the queue is stopped, or the time is up. Event loop only.</summary>
-    /// <param name="forReads">True to wake up for new reads too. Pass false while a ReadIndex is pending, because new reads must wait for it anyway.</param>
+    /// <param name="forReads">True to wake up for new reads too. Pass false while a ReadIndex is pending, because new reads cannot proceed until it
+    /// completes.</param>
     /// <returns>True if there is input.</returns>
     public bool Wait(int timeoutMs, bool forReads = true)
     {
@@ -256,7 +258,7 @@ internal sealed class InputQueue(NodeOptions options)
 
 /// <summary>The load of an <see cref="InputQueue"/>.</summary>
 /// <param name="Waiters">Callers with unfinished requests.</param>
-/// <param name="HeldBytes">Bytes of those callers' commands.</param>
+/// <param name="HeldBytes">The total size of the waiting callers' commands.</param>
 /// <param name="FrameBytes">Bytes of waiting frames.</param>
 /// <param name="ControlRequests">Queued status, admin and capture requests.</param>
 internal readonly record struct InputQueueStats(int Waiters, long HeldBytes, long FrameBytes, int ControlRequests);

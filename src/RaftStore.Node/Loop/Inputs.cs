@@ -2,7 +2,7 @@ using RaftStore.Node.Messages;
 
 namespace RaftStore.Node.Loop;
 
-/// <summary>Writes forwarded by another member. If the writes exceed an input queue limit, the refusal reason is set.</summary>
+/// <summary>Writes forwarded by another member. If the writes exceed an input queue limit, <c>Refusal</c> says why they must be refused.</summary>
 internal sealed record ForwardedWritesInput(ForwardRequest Request, RefusalReason Refusal);
 
 /// <summary>The log writer has finished a request.</summary>

@@ -1,7 +1,7 @@
 namespace RaftStore.Node.Loop;
 
 /// <summary>Reads old log entries from disk for lagging followers, one piece at a time, in request order. Read replicas come last. The worker has its
-/// own thread, so that it blocks neither the event loop nor log writes. In a simulation, the simulator drives it.</summary>
+/// own thread, so that it blocks neither the event loop nor log writes. In a simulation, the simulator runs the worker instead.</summary>
 public sealed class LogFetchWorker
 {
     private readonly object _gate = new();

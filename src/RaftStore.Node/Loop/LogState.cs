@@ -6,8 +6,8 @@ internal sealed class LogState
     /// <summary>The overhead of one log record: the record header, the batch header and padding.</summary>
     private const int RecordOverheadBytes = 128;
 
-    /// <summary>The maximum size that <see cref="RecordShortfall"/> records. Without this limit, one huge value that did not fit could block small writes for a
-    /// long time.</summary>
+    /// <summary>The maximum size that <see cref="RecordShortfall"/> records. Without this limit, a single huge write that did not fit in the log could block
+    /// small writes for a long time.</summary>
     private const long MaxShortfallBytes = 1 << 20;
 
     /// <summary>The disk counts as nearly full once the log can grow by only this many segments. The log uses these segments for new entries while a snapshot
@@ -34,8 +34,8 @@ internal sealed class LogState
     /// <summary>The log's length since the last purge, in bytes.</summary>
     public long LengthBytes { get; private set; }
 
-    /// <summary>False while the disk is full. The disk counts as full if a snapshot would not fit. It also counts as full if only the log's reserve is left and
-    /// no preallocation is pending.</summary>
+    /// <summary>False while the disk is full. The disk counts as full if a snapshot would not fit. The disk also counts as full if only the log's reserve is
+    /// left and no preallocation is pending.</summary>
     public bool HasSpace => Shortage is null && (IsPreallocating || _reservedBytes >= _reserveBytes + _shortfallBytes);
 
     /// <summary>How much disk space is missing for a snapshot of the state; null if there is enough.</summary>
@@ -56,17 +56,17 @@ internal sealed class LogState
     /// <summary>The durations of the last writes.</summary>
     public SyncLatencyWindow SyncLatencyWindow { get; } = new();
 
-    /// <summary>True while the log's thread is preallocating space. Entries that do not fit yet can wait until it finishes.</summary>
+    /// <summary>True while the log's thread is preallocating space. Entries that do not fit yet can wait until the preallocation finishes.</summary>
     public bool IsPreallocating { get; private set; }
 
-    /// <summary>True if the log has space for the pending writes plus this many bytes, without using the reserve. A false result may change once the pending
-    /// writes complete.</summary>
+    /// <summary>True if the log has space for the pending writes plus this many bytes, without using the reserve. A result of false may become true once the
+    /// pending writes complete.</summary>
     /// <param name="bytes">An upper bound of the log space needed.</param>
-    /// <param name="freesSpace">True for commands that shrink the store. Such commands may use half of the reserve.</param>
+    /// <param name="freesSpace">True for commands that shrink the store. Commands that free space may use half of the log's reserve.</param>
     public bool HasSpaceFor(long bytes, bool freesSpace = false) => Leaves(freesSpace ? _reserveBytes / 2 : _reserveBytes, bytes);
 
     /// <summary>Returns how many leading batches fit in the log. A follower may use three quarters of the log's reserve, whereas a leader uses at most half.
-    /// The extra quarter is for entries that the leader sent before it learned that this follower is short of space.</summary>
+    /// A follower needs more of the reserve because the leader keeps sending entries until it learns that the follower is short of space.</summary>
     public int CountThatFits(ImmutableArray<EntryBatch> batches)
     {
         int count = 0;
@@ -87,13 +87,13 @@ internal sealed class LogState
         return count;
     }
 
-    /// <summary>Records the size of a write that was too large for the log's free space, even with no other writes pending. The disk then counts as full until
-    /// there is room for that write.</summary>
+    /// <summary>Records the size of a write that was too large for the log's free space, even with no other writes pending. The disk counts as full until there
+    /// is room for a write of the recorded size.</summary>
     public void RecordShortfall(long bytes) => _shortfallBytes = Math.Max(_shortfallBytes, Math.Min(bytes, MaxShortfallBytes));
 
     /// <summary>Maximum log space that a batch or command of the given length may take.</summary>
-    /// <remarks>Each record has a header. If a record does not fit in the current segment, the rest of the segment is wasted. To allow for this waste, a large
-    /// record counts as twice its length. For small records, the log's reserve absorbs the waste.</remarks>
+    /// <remarks>Each log record has a header. If a record does not fit in the current segment, the rest of the segment is wasted. To allow for the wasted
+    /// space, a large record counts as twice its length. For small records, the log's reserve absorbs the waste.</remarks>
     public static long CostOf(long bytes) => RecordOverheadBytes + (bytes > EntryBatch.SealBytes ? 2 * bytes : bytes);
 
     /// <summary>Passes a request to the log's thread and returns at once.</summary>
@@ -134,10 +134,11 @@ internal sealed class LogState
         }
     }
 
-    /// <summary>Polls the free space. Log completions normally report the free space, but they stop while the node refuses all writes.</summary>
+    /// <summary>Polls the free space. Each completed log write reports the free space, but no such reports arrive while the node refuses all writes.</summary>
     public void RefreshSpace() => Reserved(_writer.ReservedBytes, _writer.IsPreallocating);
 
-    /// <summary>A lower bound on the log bytes that a new snapshot would free. It excludes one segment, because only whole segments are deleted.</summary>
+    /// <summary>A lower bound on the log bytes that a new snapshot would free. The bound excludes one segment, because only whole segments are
+    /// deleted.</summary>
     public long PurgeableBytes => Math.Max(0, LengthBytes - _writer.SegmentBytes);
 
     /// <summary>Keeps this many bytes free for snapshots. If the disk is nearly full, the log also releases its spare space.</summary>
@@ -161,7 +162,7 @@ internal sealed class LogState
     /// followers.</summary>
     public void Purge(long index, long neededAfter)
     {
-        // Ignore the log length that pending requests report: it may predate the purge, and would trigger another snapshot.
+        // Pending requests may report the log's length from before the purge. Ignore that length, or it would trigger another snapshot.
         _purgedAfter = _newest;
         LengthBytes = 0;
         _writer.RequestPurge(index, neededAfter);

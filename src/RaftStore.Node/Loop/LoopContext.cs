@@ -47,10 +47,10 @@ internal sealed class LoopContext
     /// <summary>Where this node's log was last found damaged on disk; null if no damage was found.</summary>
     public DamagedLog? DamagedLog { get; set; }
 
-    /// <summary>The rules version of the applied state. Every member supports this version.</summary>
+    /// <summary>The rules version of the applied state. Every member supports the applied rules version.</summary>
     public RulesVersion Rules { get; set; }
 
-    /// <summary>True while the process is low on memory. A leader then refuses commands that need more memory.</summary>
+    /// <summary>True while the process is low on memory. A leader that is low on memory refuses commands that need more memory.</summary>
     public bool IsLowOnMemory { get; set; }
 
     public NodeId Self => Options.Raft.Id;

@@ -10,7 +10,7 @@ internal sealed class PeerRpc(LoopContext context, Func<long> microseconds) : Lo
     /// (<see cref="InputQueue.MaxControlRequests"/>).</summary>
     public const int MaxPending = InputQueue.MaxControlRequests;
 
-    /// <summary>How many responses are cached for duplicate requests. Only admin requests need this, and they are rare.</summary>
+    /// <summary>How many responses are cached for duplicate requests. Only admin requests need the cache, and they are rare.</summary>
     private const int MaxResponses = 64;
 
     private readonly List<PendingCall> _pending = [];
@@ -20,7 +20,7 @@ internal sealed class PeerRpc(LoopContext context, Func<long> microseconds) : Lo
     public int Count => _pending.Count;
 
     /// <summary>Sends a request, then calls <paramref name="callback"/> once. The callback receives the response, or null on timeout or shutdown.</summary>
-    /// <returns>False if the request was certainly not sent. In that case the callback is not called.</returns>
+    /// <returns>False if the request was certainly not sent. The callback is not called if this method returns false.</returns>
     public bool TrySend<TResponse>(PeerRpcRequest request, long deadlineMs, Action<TResponse?> callback)
         where TResponse : PeerRpcResponse
     {
@@ -48,7 +48,7 @@ internal sealed class PeerRpc(LoopContext context, Func<long> microseconds) : Lo
 
     /// <summary>Deduplicates a request that must not be executed twice. A frame may arrive twice, and executing it again would report a failure for a request
     /// that succeeded.</summary>
-    /// <returns>False for a duplicate. The original response is then resent, or sent once it is ready.</returns>
+    /// <returns>False for a duplicate. A duplicate request gets the original request's response as soon as that response is ready.</returns>
     public bool TryAccept(PeerRpcRequest request)
     {
         if (_accepted.Exists(other => IsSame(other, request.From, request.Id)))

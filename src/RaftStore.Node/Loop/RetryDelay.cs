@@ -3,14 +3,14 @@ namespace RaftStore.Node.Loop;
 /// <summary>Delays a retry to the same leader, so that a stale leader hint cannot cause a busy loop. A new leader or term ends the delay.</summary>
 internal sealed class RetryDelay
 {
-    /// <summary>The delay is longer than a round trip.</summary>
+    /// <summary>The retry delay, chosen to be longer than a round trip.</summary>
     private const int DelayMs = 50;
 
     private long _untilMs = long.MinValue;
     private NodeId _leader;
     private long _term;
 
-    /// <summary>Begins the delay for the leader to which the failed request went.</summary>
+    /// <summary>Starts delaying retries to the given leader, after a request to that leader has failed.</summary>
     public void Begin(NodeId leader, long term, long nowMs)
     {
         _untilMs = nowMs + DelayMs;

@@ -8,7 +8,8 @@ namespace RaftStore.Node.Membership;
 /// member being repaired. If an earlier change is in progress, a new change is retried until its deadline. Event loop only.</summary>
 internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepair repair) : LoopComponent
 {
-    /// <summary>The maximum number of tasks. Further requests from other members are refused. Admin requests are rare, so a low limit is enough.</summary>
+    /// <summary>The maximum number of tasks. At the limit, requests from other members are refused. Admin requests are rare, so a low limit is
+    /// enough.</summary>
     private const int MaxTasks = 64;
 
     private readonly List<AdminTask> _tasks = [];
@@ -73,8 +74,8 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
         }
     }
 
-    /// <summary>Handles another member's request. A repair must be addressed to this node. Any other action runs only if this node is the leader of the
-    /// request's term, because the sender may retry with a later leader.</summary>
+    /// <summary>Handles another member's request. A repair must be addressed to this node. A membership change or a leadership transfer runs only if this node
+    /// leads in the request's term, because the sender may retry with a later leader.</summary>
     private void Handle(AdminRequest request)
     {
         if (!rpc.TryAccept(request))
@@ -84,7 +85,7 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
 
         if (request.Action is MembershipAction && request.Term <= _termAtStart)
         {
-            // Before it restarted, this node may have been the leader of that term and started the change.
+            // This node may have been the leader in the request's term, and may have started the change before it restarted.
             Respond(request, new AdminOutcome(AdminResult.Unknown, NodeId.None));
             return;
         }
@@ -122,7 +123,7 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
                 End(task, outcome: null);
                 break;
             case MembershipAction { Change.HasPlacement: true } when context.Rules < RulesVersion.V5:
-                // Older builds cannot decode a placement, so wait for rules version 5. The sender has already applied that upgrade, so this leader soon will.
+                // Older builds cannot decode a placement, so wait for rules version 5. The wait is short, because the sender has already applied the upgrade.
                 RetryLater(task);
                 break;
             case MembershipAction change:
@@ -190,8 +191,8 @@ internal sealed class AdminExecutor(LoopContext context, PeerRpc rpc, StateRepai
 
     private void RetryLater(AdminTask task) => task.NotBeforeMs = context.NowMs + context.Options.Raft.HeartbeatIntervalMs;
 
-    // Checks whether the core refused a retried change because an earlier attempt succeeded. No change is pending here, so the core's configuration is
-    // committed.
+    // The core may refuse a retried change because an earlier attempt succeeded; this method detects that case. No change is pending here, so the core's
+    // configuration is committed.
     private AdminOutcome? FindEarlierSuccess(AdminAction action)
     {
         Configuration members = context.Core.Configuration;

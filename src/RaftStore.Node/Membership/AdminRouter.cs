@@ -5,9 +5,9 @@ namespace RaftStore.Node.Membership;
 
 /// <summary>Routes local admin requests: to <see cref="AdminExecutor"/> if this node is responsible, otherwise to the leader or to the member under repair. A
 /// request that has to wait for a leader is retried until its deadline. Event loop only.</summary>
-/// <remarks> If the leader is lost, the change is retried with the next leader. This is safe because a request is valid for only one term. Once the new leader
-/// commits its first entry, no further entry of an earlier term can commit. The outcome of the earlier attempt is then final, so the change cannot take effect
-/// twice. </remarks>
+/// <remarks> If the leader is lost, the change is retried with the next leader. Retrying is safe because a request is valid for only one term. Once the new
+/// leader commits its first entry, no further entry of an earlier term can commit. The first attempt's outcome is therefore final before the retry starts, so
+/// the change cannot take effect twice. </remarks>
 internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderless, PeerRpc rpc, AdminExecutor executor) : LoopComponent
 {
     /// <summary>The maximum number of pending requests. Admin requests are rare, so a low limit is enough.</summary>
@@ -21,7 +21,7 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
         inputs.Add<AdminResponse>(rpc.Handle);
     }
 
-    /// <summary>Accepts a request. Its completion receives the outcome, at the latest at its deadline.</summary>
+    /// <summary>Accepts a request. The request completes no later than its deadline.</summary>
     public void Handle(AdminInput input)
     {
         if (_requests.Count == MaxRequests)
@@ -103,7 +103,7 @@ internal sealed class AdminRouter(LoopContext context, LeaderlessTimer leaderles
         }
         else if (pending.Action is RepairAction repair)
         {
-            // The member gets a shorter timeout, so that its progress report arrives before this node's deadline.
+            // The member under repair gets a shorter timeout, so that its progress report arrives before this node's deadline.
             Send(pending, repair.Member, (pending.DeadlineMs - context.NowMs) * 3 / 4);
         }
         else if (!core.Leader.IsNone && core.Term > pending.LostTerm)
@@ -186,7 +186,8 @@ internal sealed class PendingAdminRequest(AdminInput input)
 
     public long NotBeforeMs { get; set; }
 
-    /// <summary>The term of the last attempt whose leader was lost before responding; 0 for none. The request is resent only in a later term.</summary>
+    /// <summary>The last term in which the leader was lost before it responded to this request; 0 for none. The request is resent only in a later
+    /// term.</summary>
     public long LostTerm { get; set; }
 
     /// <summary>True if a former leader may have executed the request.</summary>

@@ -4,8 +4,8 @@ using RaftStore.Node.Messages;
 namespace RaftStore.Node.Membership;
 
 /// <summary>Publishes this node's zone and leader priority if the cluster configuration has other values. Needs rules version 5. Event loop only.</summary>
-/// <remarks>The check runs on every tick, because a match may be temporary. A restarted node may first see an old configuration, and a request from before its
-/// restart may still commit.</remarks>
+/// <remarks>The values are compared on every tick, because they may match only temporarily. A restarted node may see an old configuration at first. A request
+/// that the node sent before its restart may also commit later.</remarks>
 internal sealed class PlacementPublisher(LoopContext context, AdminRouter router) : LoopComponent
 {
     private Task? _attempt;

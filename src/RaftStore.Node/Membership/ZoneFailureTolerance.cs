@@ -3,7 +3,7 @@ namespace RaftStore.Node.Membership;
 /// <summary>Determines whether the cluster keeps a quorum if a zone fails. Only voters count. A voter without a zone could be anywhere, so it is assumed to
 /// fail whenever any zone fails. Immutable.</summary>
 /// <param name="voters">The voters; in a joint configuration, the incoming voters.</param>
-/// <param name="outgoing">The outgoing voters of a joint configuration, which need their own majority; otherwise empty.</param>
+/// <param name="outgoing">The outgoing voters, which need their own majority; empty unless the configuration is joint.</param>
 public sealed class ZoneFailureTolerance(IReadOnlyCollection<Member> voters, IReadOnlyCollection<Member> outgoing)
 {
     /// <summary>What an operator can do if the cluster does not survive the loss of a zone.</summary>

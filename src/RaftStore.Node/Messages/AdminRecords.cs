@@ -143,7 +143,7 @@ public sealed record MemberRepairRecord
     [ProtoMember(1)]
     public uint Id { get; init; }
 
-    /// <summary>Accept the member's state as it is.</summary>
+    /// <summary>True to keep the member's state instead of copying the leader's.</summary>
     [ProtoMember(2)]
     public bool Trusts { get; init; }
 }

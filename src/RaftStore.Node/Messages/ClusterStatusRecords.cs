@@ -23,7 +23,7 @@ public sealed record ClusterStatusResponseRecord
     [ProtoMember(1, DataFormat = DataFormat.FixedSize)]
     public ulong RequestId { get; init; }
 
-    /// <summary>False if the responder is not the leader. In that case the commit index and the members are not set.</summary>
+    /// <summary>False if the responder is not the leader. Only a leader's response includes the commit index and the members.</summary>
     [ProtoMember(2)]
     public bool IsLeader { get; init; }
 

@@ -8,7 +8,8 @@ internal enum ForwardOutcome : byte
     /// <summary>Committed and applied; the result follows.</summary>
     Applied = 0,
 
-    /// <summary>The receiver does not lead in the request's term, or the entry was replaced. The command was not applied and never will be.</summary>
+    /// <summary>The receiver is not the leader of the request's term, or the command's log entry was overwritten. The command was not applied and never will
+    /// be.</summary>
     NotLeader = 1,
 
     /// <summary>Refused before it was proposed: a queue is full.</summary>
@@ -57,7 +58,7 @@ internal sealed record ForwardQuery(NodeId From, NodeId To, long Term, IReadOnly
 /// <summary>The outcomes of forwarded commands.</summary>
 internal sealed record ForwardResponse(NodeId From, NodeId To, long Term, IReadOnlyList<ForwardedResult> Results) : Message(From, To, Term)
 {
-    /// <summary>The sender's applied index. It covers every command that this response reports as applied. The value is 0 (omitted) before rules version 2,
-    /// because older builds cannot decode this field.</summary>
+    /// <summary>The sender's applied index. Every command that this response reports as applied is at or below this index. The value is 0 (omitted) before
+    /// rules version 2, because older builds cannot decode this field.</summary>
     public long AppliedIndex { get; init; }
 }

@@ -45,7 +45,7 @@ public sealed record HandshakeRequest
     [ProtoMember(9), DefaultValue("")]
     public string ClientAddress { get; init; } = "";
 
-    /// <summary>The sender's peer address, host:port. The acceptor may not know this member yet.</summary>
+    /// <summary>The sender's peer address, host:port. The address is included because the acceptor may not know the sender yet.</summary>
     [ProtoMember(10), DefaultValue("")]
     public string PeerAddress { get; init; } = "";
 

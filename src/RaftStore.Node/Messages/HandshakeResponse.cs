@@ -39,7 +39,7 @@ public sealed record HandshakeResponse
     [ProtoMember(8)]
     public NodeStage Stage { get; init; }
 
-    /// <summary>A random number that changes each time the acceptor starts. It distinguishes different processes that use the same node name.</summary>
+    /// <summary>A random number that changes each time the acceptor starts. The number distinguishes processes that use the same node name.</summary>
     [ProtoMember(9, DataFormat = DataFormat.FixedSize)]
     public ulong Incarnation { get; init; }
 
@@ -97,7 +97,7 @@ public sealed record InitialClusterMember
     [ProtoMember(2), DefaultValue("")]
     public string PeerAddress { get; init; } = "";
 
-    /// <summary>Converts a list of initial members to its wire format. Null becomes an empty list.</summary>
+    /// <summary>Converts a list of initial members to its wire format. Returns an empty list if the argument is null.</summary>
     internal static ImmutableArray<InitialClusterMember> Of(Configuration? initialMembers) =>
         [.. (initialMembers?.Voters ?? []).Select(member => new InitialClusterMember { Name = member.Name, PeerAddress = member.PeerAddress })];
 }
@@ -133,7 +133,7 @@ public enum HandshakeRefusal
     Removed = 8,
 }
 
-/// <summary>A node's stage, in the response to a probe.</summary>
+/// <summary>How far a node has progressed in forming or joining a cluster, as reported in response to a probe.</summary>
 public enum NodeStage
 {
     /// <summary>The node did not report its stage, or reported a stage that this version does not know.</summary>

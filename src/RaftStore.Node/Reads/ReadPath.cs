@@ -20,7 +20,7 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
     private ReadId? _pendingId;
     private (NodeId Leader, long Term) _asked;
 
-    /// <summary>True while a ReadIndex is pending. New reads then wait for the next ReadIndex.</summary>
+    /// <summary>True while a ReadIndex is pending. Reads that arrive while one ReadIndex is pending wait for the next.</summary>
     public bool IsReadIndexPending => _pendingId is not null;
 
     /// <summary>Groups of reads that wait until their index is applied.</summary>
@@ -112,7 +112,7 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
         core.ReadIndex(id);
     }
 
-    /// <summary>Handles a confirmed ReadIndex. Its reads complete once that index is applied.</summary>
+    /// <summary>Handles a confirmed ReadIndex. The waiting reads complete once the confirmed index is applied.</summary>
     public void IndexConfirmed(ConfirmedRead read)
     {
         if (_pendingId != read.Id)
@@ -141,7 +141,7 @@ internal sealed class ReadPath(LoopContext context, LeaderlessTimer leaderless, 
         MoveAll(_pending, last.Reads);
     }
 
-    /// <summary>Handles a failed ReadIndex. Its reads join the next ReadIndex, which gets a new id.</summary>
+    /// <summary>Handles a failed ReadIndex. The reads that waited for the failed ReadIndex join the next ReadIndex, which gets a new id.</summary>
     public void IndexFailed(FailedRead read)
     {
         if (_pendingId != read.Id)

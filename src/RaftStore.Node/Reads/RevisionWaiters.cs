@@ -3,7 +3,8 @@ using RaftStore.Node.Waiters;
 
 namespace RaftStore.Node.Reads;
 
-/// <summary>Reads that wait until this node has applied a revision, sorted by revision. Checking for due reads takes one comparison. Event loop only.</summary>
+/// <summary>Reads that wait until this node has applied a revision, sorted by revision. One comparison shows whether any read can complete. Event loop
+/// only.</summary>
 internal sealed class RevisionWaiters(LoopContext context)
 {
     private readonly SortedSet<ReadWaiter> _waiting = new(Comparer<ReadWaiter>.Create(

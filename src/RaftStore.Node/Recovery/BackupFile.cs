@@ -9,7 +9,7 @@ namespace RaftStore.Node.Recovery;
 /// <param name="Facts">The revision, key count and state hash of the store in the backup.</param>
 public sealed record BackupFile(ClusterId Cluster, SnapshotMetadata Metadata, KvSnapshotInfo Facts)
 {
-    /// <summary>Reads the whole file and verifies every checksum and the state hash, with only one version in memory at a time.</summary>
+    /// <summary>Reads the whole file and verifies every checksum and the state hash, with only one key version in memory at a time.</summary>
     /// <exception cref="DataDirectoryException">The file is damaged; the message has the offset.</exception>
     /// <exception cref="StorageIoException">The file cannot be read.</exception>
     public static BackupFile Check(IFileSystem files, string path)

@@ -18,8 +18,8 @@ public static class NodeRecovery
     /// <param name="microseconds">A monotonic clock for the measurements of the log writer and the event loop.</param>
     /// <param name="report">Called periodically with the progress; may be null.</param>
     /// <param name="logCacheBytes">How much of the applied log to keep in memory for followers.</param>
-    /// <exception cref="DataDirectoryException">Something in the directory is damaged, or the replayed state differs from the recorded checkpoint. The message
-    /// names the file.</exception>
+    /// <exception cref="DataDirectoryException">Something in the directory is damaged, or the replayed state differs from the recorded checkpoint. The
+    /// exception's message names the file.</exception>
     /// <exception cref="ApplyException">An entry cannot be applied.</exception>
     public static RecoveredNode Recover(
         IFileSystem files, DataDirectory directory, NodeIdentity identity, WalOptions wal, long nowMs, Func<long> microseconds,

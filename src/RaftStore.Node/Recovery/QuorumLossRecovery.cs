@@ -21,7 +21,7 @@ public sealed record QuorumLossRecovery
     /// <summary>The last entry in the snapshot; (0, 0) if there is none.</summary>
     public required EntryId Snapshot { get; init; }
 
-    /// <summary>The last durable entry in this node's log. Other nodes may have had later entries.</summary>
+    /// <summary>The last durable entry in this node's log. The other nodes' logs may have been longer.</summary>
     public required EntryId Last { get; init; }
 
     /// <summary>The last entry that this node knew to be committed. Nodes learn of commits with a delay, so later entries may be committed too.</summary>
@@ -33,7 +33,7 @@ public sealed record QuorumLossRecovery
     /// <summary>The store's revision at <see cref="CommitIndex"/>.</summary>
     public required long CommittedRevision { get; init; }
 
-    /// <summary>The length of an incomplete record left by a crash, in bytes. This node never acknowledged that record.</summary>
+    /// <summary>The length of an incomplete record left by a crash, in bytes. This node never acknowledged the incomplete record.</summary>
     public required long TornBytes { get; init; }
 
     /// <summary>Why this node is quarantined; null unless its state is known to be wrong.</summary>
@@ -109,7 +109,8 @@ public sealed record QuorumLossRecovery
 
     /// <summary>Creates a one-member cluster in the same directory, and archives the old data. A crash leaves either the old data or the new cluster.</summary>
     /// <param name="directory">The directory, still locked.</param>
-    /// <exception cref="StorageIoException">The disk is full or failed. Either nothing has changed, or the next start completes the replacement.</exception>
+    /// <exception cref="StorageIoException">The disk is full or failed. Either the old data is unchanged, or the node finishes replacing it at the next
+    /// start.</exception>
     public void Replace(IFileSystem files, DataDirectory directory, RestoredCluster plan)
     {
         directory.DiscardReplacement();

@@ -7,9 +7,9 @@ namespace RaftStore.Node.Recovery;
 
 /// <summary>A new one-member cluster with the state of another cluster. The state comes from a backup, or from a surviving node after quorum loss.</summary>
 /// <remarks>The cluster gets a new id, so it rejects all members and files of the old cluster. <see cref="RevisionBump"/> chooses the first revision. All
-/// earlier revisions are compacted, so clients that hold an old revision must read the store again.</remarks>
+/// revisions before the new cluster's first revision are compacted, so clients that hold an old revision must read the store again.</remarks>
 /// <param name="Cluster">The new cluster's id.</param>
-/// <param name="Name">The name of its only member.</param>
+/// <param name="Name">The name of the new cluster's only member.</param>
 /// <param name="PeerAddress">The only member's peer address, host:port.</param>
 /// <param name="Index">The index of the new cluster's snapshot.</param>
 /// <param name="Revision">The new cluster's first revision.</param>
@@ -39,7 +39,7 @@ public sealed record RestoredCluster(ClusterId Cluster, string Name, string Peer
     /// <param name="last">The old cluster's last known index and revision.</param>
     /// <param name="unixTimeMs">The wall clock.</param>
     /// <param name="bump">How far to raise the index and the revision, at least 0; null to let <see cref="RevisionBump"/> choose.</param>
-    /// <returns>Null if the revision would be too high.</returns>
+    /// <returns>The plan, or null if the new cluster's first revision would be too high.</returns>
     public static RestoredCluster? Create(string name, string peerAddress, (long Index, long Revision) last, long unixTimeMs, long? bump = null)
     {
         Span<byte> bytes = stackalloc byte[sizeof(ulong)];
@@ -52,10 +52,11 @@ public sealed record RestoredCluster(ClusterId Cluster, string Name, string Peer
     /// <summary>Creates the member's data directory with a snapshot of the state, an empty log and the identity. The identity is written last, so that a node
     /// refuses to start from an unfinished directory.</summary>
     /// <param name="path">An empty directory, or a path that does not exist.</param>
-    /// <param name="store">The state. This method raises its revision; do not use the store afterwards.</param>
+    /// <param name="store">The state. This method raises the store's revision, so do not use the store afterwards.</param>
     /// <param name="term">The term of the last entry applied to the store.</param>
     /// <exception cref="DataDirectoryException">The directory is not empty.</exception>
-    /// <exception cref="StorageIoException">The disk is full or failed. The unfinished directory must be removed; no node starts from it.</exception>
+    /// <exception cref="StorageIoException">The disk is full or failed. A node cannot start from the unfinished directory, so the directory must be
+    /// removed.</exception>
     public void Write(IFileSystem files, string path, KvStore store, long term)
     {
         using DataDirectory directory = DataDirectory.Open(files, path);

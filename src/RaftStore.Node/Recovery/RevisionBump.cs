@@ -2,23 +2,24 @@ namespace RaftStore.Node.Recovery;
 
 /// <summary>Chooses the revision at which a store continues after a restore, a recovery or an import. Clients may still hold revisions, fencing tokens and
 /// lease ids from the abandoned history, so these numbers must never be reused.</summary>
-/// <remarks>The old history may have continued after the backup, and the same backup may have been restored before. This node cannot know which revisions were
-/// used, so it derives the new revision from the wall clock. The result exceeds all revisions of a previously restored cluster, provided that cluster averaged
-/// fewer than <see cref="RevisionsPerMs"/> revisions per millisecond.</remarks>
+/// <remarks>The old cluster may have accepted more writes after the backup, and the same backup may have been restored before. This node cannot know which
+/// revisions were used, so it derives the new revision from the wall clock. The result exceeds all revisions of a previously restored cluster, provided that
+/// cluster averaged fewer than <see cref="RevisionsPerMs"/> revisions per millisecond.</remarks>
 public static class RevisionBump
 {
     /// <summary>The error message for a revision that is too high.</summary>
     public const string TooHigh = "The revision would come too close to 2^53, the highest number that many JSON readers can hold.";
 
-    /// <summary>The largest bump that an operator may request. It leaves headroom below <see cref="BumpRevisionCommand.MaxRevision"/> for later
+    /// <summary>The largest bump that an operator may request. This limit leaves headroom below <see cref="BumpRevisionCommand.MaxRevision"/> for later
     /// restores.</summary>
     public const long MaxRequested = 1L << 50;
 
-    /// <summary>The minimum clock-based revision, in case the clock was never set. The value equals one week of revisions at 1,600 writes per second.</summary>
+    /// <summary>The minimum clock-based revision, in case the clock was never set. A cluster with 1,600 writes per second uses this many revisions in one
+    /// week.</summary>
     private const long MinClock = 1_000_000_000;
 
-    /// <summary>Converts wall-clock milliseconds to revisions. This rate keeps revisions below 10^14 until 2040. The bound matters for etcd clients on Lua 5.1,
-    /// which prints larger numbers with an exponent.</summary>
+    /// <summary>Converts wall-clock milliseconds to revisions. This rate keeps revisions below 10^14 until 2040. Lua 5.1 prints larger numbers with an
+    /// exponent, which is a problem for etcd clients written in Lua.</summary>
     private const long RevisionsPerMs = 200;
 
     /// <summary>The start of 2025, in Unix milliseconds.</summary>
@@ -31,7 +32,7 @@ public static class RevisionBump
     /// <returns>Null if the result would exceed <see cref="BumpRevisionCommand.MaxRevision"/>, or the bump exceeds <see cref="MaxRequested"/>.</returns>
     public static long? Above(long last, long unixTimeMs, long? bump = null)
     {
-        // If the old revision is ahead of the clock value, add the two, so that restores of the same backup still start at different revisions.
+        // If the old revision is higher than the clock-based revision, use their sum. Two restores of the same backup then still start at different revisions.
         long clock = Math.Max(MinClock, (unixTimeMs - EpochMs) * RevisionsPerMs);
         Int128 above = bump is null && clock > Math.Max(last, MinClock) ? clock : (Int128)last + (bump ?? clock);
         return above > BumpRevisionCommand.MaxRevision || bump > MaxRequested ? null : (long)above;

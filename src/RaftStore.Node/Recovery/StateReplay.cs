@@ -59,7 +59,8 @@ internal sealed class StateReplay
     public string? Mismatch { get; private set; }
 
     /// <summary>Applies the log's tail up to the <see cref="Checkpoint"/>. The previous run applied the checkpoint's entry, so that entry and all earlier ones
-    /// are committed. The commit index in the log may be lower, because it is recorded only with the next write.</summary>
+    /// are committed. The commit index stored in the log may lag behind the checkpoint, because a new commit index is stored only with the next log
+    /// write.</summary>
     /// <returns>The part of the log that is not applied yet.</returns>
     public RecoveredLog ApplyUpToCheckpoint(RecoveredLog log)
     {

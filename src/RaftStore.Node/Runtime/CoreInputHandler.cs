@@ -8,8 +8,8 @@ internal sealed class CoreInputHandler(LoopContext context, LogState log, HeldMe
 {
     private readonly RaftNode _core = context.Core;
 
-    /// <summary>True if this follower has too many unapplied entries, and some of them are committed. If none are committed, the follower must keep accepting
-    /// entries, or it could stall forever.</summary>
+    /// <summary>True if this follower has too many unapplied entries, and some of them are committed. If no unapplied entry is committed, the follower must
+    /// keep accepting entries, or it could stall forever.</summary>
     private bool HasTooMuchToApply => _core.UnappliedBytes > context.Options.Raft.MaxUnappliedBytes && _core.CommitIndex > _core.AppliedIndex;
 
     public override void Register(InputRouter inputs)

@@ -8,7 +8,7 @@ namespace RaftStore.Node.Runtime;
 /// few milliseconds. The <see cref="LoopComponents"/> make all decisions. Not thread-safe, unless marked otherwise.</summary>
 internal sealed class EventLoop
 {
-    /// <summary>The tick interval. This resolution is enough, because the core's shortest timer is the heartbeat interval.</summary>
+    /// <summary>The tick interval. Ticks need not be more frequent, because the core's shortest timer is the heartbeat interval.</summary>
     private const int TickMs = 10;
 
     private readonly LoopContext _context;
@@ -30,13 +30,13 @@ internal sealed class EventLoop
         }
     }
 
-    /// <summary>The status after the last iteration. Any thread may read it.</summary>
+    /// <summary>The status after the last iteration. Any thread may read the status.</summary>
     public NodeStatus Status => _components.StatusPublisher.Status;
 
-    /// <summary>The state machine; null while a snapshot is being loaded. Any thread may read it.</summary>
+    /// <summary>The state machine; null while a snapshot is being loaded. Any thread may read this property.</summary>
     public KvStore? Store => _components.Applier.Store;
 
-    /// <summary>True if entries are waiting to be applied. The next iteration must then start at once.</summary>
+    /// <summary>True if entries are waiting to be applied, so the next iteration must start at once.</summary>
     public bool HasWork => _components.Applier.HasWork;
 
     /// <summary>True while new reads have to wait for the next ReadIndex.</summary>

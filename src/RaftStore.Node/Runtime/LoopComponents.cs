@@ -94,12 +94,12 @@ internal sealed class LoopComponents
     public JobProposer CreateProposer() => new(_context, _log, Applier);
 }
 
-/// <summary>The sizes of the event loop's queues and tables. Simulations check them against their limits.</summary>
+/// <summary>The sizes of the event loop's queues and tables. Simulations check each size against its limit.</summary>
 /// <param name="LogBytes">An upper bound on the log space that pending log writes need.</param>
 /// <param name="HeldMessages">Messages waiting for the disk.</param>
 /// <param name="Writes">Unfinished writes from callers here and on other nodes.</param>
 /// <param name="Reads">Reads that wait for a ReadIndex, or for an index or a revision to be applied.</param>
-/// <param name="ConfirmedGroups">Groups of reads waiting for their index.</param>
+/// <param name="ConfirmedGroups">Groups of reads that wait for their confirmed index to be applied.</param>
 /// <param name="PendingRpcs">Pending requests to other members.</param>
 /// <param name="ForwardSenders">Senders whose forwarded writes are remembered for deduplication.</param>
 internal readonly record struct EventLoopStats(

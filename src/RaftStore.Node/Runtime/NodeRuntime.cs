@@ -47,7 +47,7 @@ public sealed class NodeRuntime : IDisposable
     private bool _isStarted;
 
     /// <summary>Creates the threads without starting them.</summary>
-    /// <param name="onFatal">Called once, on the thread that failed. The node then halts, and pending requests never complete.</param>
+    /// <param name="onFatal">Called once, on the thread that failed. After a fatal error the node halts, and pending requests never complete.</param>
     /// <param name="clock">The node's clock; null for a clock that runs at the machine's speed.</param>
     /// <param name="clients">Counts active client connections for <paramref name="tuning"/>; may be null.</param>
     /// <param name="tuning">Optimizations for the whole process; null for none.</param>
@@ -74,14 +74,15 @@ public sealed class NodeRuntime : IDisposable
         _logFetchThread = MakeThread("raftstore-fetch", RunLogFetches);
     }
 
-    /// <summary>How long to delay each log write, in milliseconds; 0 unless a fault is injected. Lowering the delay releases delayed writes at once.</summary>
+    /// <summary>How long to delay each log write, in milliseconds; 0 unless a fault is injected. Lowering the value also affects writes that are already
+    /// waiting.</summary>
     public int LogStallMs
     {
         get => _logStallMs;
         set => _logStallMs = value;
     }
 
-    /// <summary>True on a thread that runs a node's event loop. Code called there must not block or take long.</summary>
+    /// <summary>True on a thread that runs a node's event loop. Code that runs on the event loop's thread must not block or take long.</summary>
     public static bool IsEventLoopThread => _isEventLoopThread;
 
     private bool IsFatal => Volatile.Read(ref _isFatal) != 0;
@@ -97,8 +98,8 @@ public sealed class NodeRuntime : IDisposable
         _logFetchThread.Start();
     }
 
-    /// <summary>Estimates the number of pending requests. Stale reads are never queued, so they cannot be counted directly. To include their load, the estimate
-    /// is at least a quarter of the number of active clients.</summary>
+    /// <summary>Estimates the number of pending requests. Stale reads are never queued, so they cannot be counted directly. To account for stale reads, the
+    /// estimate is at least a quarter of the number of active clients.</summary>
     private int CountRequests() => Math.Max(_replica.Waiters, _clients.Take() / 4);
 
     /// <summary>Waits for pending work for at most <paramref name="timeoutMs"/>, syncs, and stops the threads.</summary>
@@ -114,7 +115,7 @@ public sealed class NodeRuntime : IDisposable
         long deadlineMs = NodeClock.SystemMs + timeoutMs;
         while (_replica.Waiters > 0 && !IsFatal && NodeClock.SystemMs < deadlineMs)
         {
-            // This happens only at shutdown, so polling is good enough.
+            // This wait happens only at shutdown, so polling is good enough.
             _snapshotThread.Join(1);
         }
 
@@ -257,7 +258,7 @@ public sealed class NodeRuntime : IDisposable
     /// <returns>False if there was nothing to write.</returns>
     private bool WriteOnce()
     {
-        // An injected delay counts as disk latency, so it also affects which thread writes the log.
+        // An injected delay counts as disk latency, so the delay can change which thread writes the log.
         long stalledMs = StallLog();
         if (_log.RunOnce() is not LogCompletion completion)
         {

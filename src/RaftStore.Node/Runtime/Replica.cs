@@ -9,7 +9,7 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Runtime;
 
-/// <summary>One member of a cluster. It connects the Raft core with the log, the state machine and the peers. One thread, the event loop, handles every
+/// <summary>One member of a cluster. A replica connects the Raft core with the log, the state machine and the peers. One thread, the event loop, handles every
 /// input and never waits for disk or network. A replica starts no threads: <see cref="NodeRuntime"/> or the simulator drives it. Thread-safe, except for the
 /// members marked "Event loop only".</summary>
 public sealed class Replica
@@ -23,7 +23,7 @@ public sealed class Replica
     private readonly WaiterPool<ReadWaiter> _readPool = new(pool => new ReadWaiter(pool));
     private readonly EventLoop _loop;
 
-    /// <summary>Creates a replica from recovered state. It does nothing until <see cref="RunOnce"/> is called.</summary>
+    /// <summary>Creates a replica from recovered state. The replica does nothing until <see cref="RunOnce"/> is called.</summary>
     public Replica(NodeOptions options, NodeInitialState start, IPeerTransport transport)
     {
         _options = options;
@@ -60,16 +60,17 @@ public sealed class Replica
     /// <inheritdoc cref="KvStore.MemoryParts"/>
     public (long UsedBytes, long ReclaimableBytes) StoreMemory => _loop.Store?.MemoryParts ?? default;
 
-    /// <summary>Writes, sends, receives and loads snapshots. It must not run on the event loop.</summary>
+    /// <summary>Writes, sends, receives and loads snapshots. This worker must not run on the event loop.</summary>
     public SnapshotWorker SnapshotWorker { get; }
 
-    /// <summary>Reads old log entries for lagging followers. It must not run on the event loop.</summary>
+    /// <summary>Reads old log entries for lagging followers. This worker must not run on the event loop.</summary>
     public LogFetchWorker LogFetchWorker { get; }
 
-    /// <summary>The counters since the start.</summary>
+    /// <summary>The node's counters, accumulated since the node started.</summary>
     public NodeCounters Counters => _counters.Read(_inputs.Waiters);
 
-    /// <summary>The total time spent applying entries, in microseconds. It includes waits for the store's lock and for a processor.</summary>
+    /// <summary>The total time spent applying entries, in microseconds. The total includes time spent waiting for the store's lock or for a
+    /// processor.</summary>
     public long ApplyTimeUs => _counters.ApplyTimeUs;
 
     /// <summary>How many snapshots this replica has taken and installed since its start. Event loop only.</summary>
@@ -83,7 +84,7 @@ public sealed class Replica
     internal int Waiters => _inputs.Waiters;
 
     /// <summary>Opens a read scope on the applied state; see <see cref="KvStore.OpenReader"/>.</summary>
-    /// <returns>Null while a snapshot is being loaded.</returns>
+    /// <returns>The reader, or null while a snapshot is being loaded.</returns>
     public KvReader? OpenReader(ReaderKind kind = ReaderKind.Client, KvReader? continued = null) => _loop.Store?.OpenReader(kind, continued);
 
     /// <summary>Proposes a command, or forwards it to the leader. Completes when this node has applied the command, or at <paramref name="deadlineMs"/>. The
@@ -123,8 +124,8 @@ public sealed class Replica
         return new ValueTask<WriteOutcome>(new WriteOutcome(WriteCertainty.NotApplied, refusal, default));
     }
 
-    /// <summary>Completes once <see cref="View"/> includes every write acknowledged by any node before the call. Reading the view is then linearizable. All
-    /// waiting reads share one ReadIndex.</summary>
+    /// <summary>Completes once <see cref="View"/> includes every write acknowledged by any node before the call. A read of the view after the task completes is
+    /// linearizable. All waiting reads share one ReadIndex.</summary>
     /// <returns><see cref="RefusalReason.None"/>, or why the read is refused.</returns>
     public ValueTask<RefusalReason> ConfirmReadAsync(long deadlineMs, ContinuationThread resumeOn = ContinuationThread.ThreadPool, bool waitsForLeader = false)
         => EnqueueRead(revision: 0, deadlineMs, resumeOn, waitsForLeader);
@@ -148,7 +149,7 @@ public sealed class Replica
         return new ValueTask<ClusterView>(_inputs.TryAdd(input) ? input.Completion.Task : Task.FromResult(LastView()));
     }
 
-    /// <summary>Asks every member for its newest supported rules version. Waits no longer than the minimum election timeout.</summary>
+    /// <summary>Asks every member for its newest supported rules version. Waits for responses for at most the minimum election timeout.</summary>
     /// <returns>The versions of the members that responded; null if the node is stopping, or if too many requests are queued.</returns>
     public ValueTask<IReadOnlyDictionary<NodeId, RulesVersion>?> PollRulesAsync()
     {
@@ -157,7 +158,7 @@ public sealed class Replica
     }
 
     /// <summary>Captures the applied state at its current index. The caller must dispose of the result.</summary>
-    /// <returns>Null if the node is stopping, is quarantined or has no state, or if too many requests are queued.</returns>
+    /// <returns>The captured state. The result is null if the node is stopping, is quarantined or has no state, or if too many requests are queued.</returns>
     public ValueTask<CapturedState?> CaptureAsync()
     {
         StateCaptureInput capture = new(new TaskCompletionSource<CapturedState?>(TaskCreationOptions.RunContinuationsAsynchronously));
@@ -175,7 +176,7 @@ public sealed class Replica
     public ValueTask<AdminOutcome> TransferLeadershipAsync(NodeId target, long deadlineMs) => SubmitAdminAction(new TransferAction(target), deadlineMs);
 
     /// <summary>Repairs the state of a quarantined member. Completes when the member serves requests again. If <paramref name="deadlineMs"/> passes first,
-    /// returns the current progress. The repair then continues in the background; call this method again for an update.</summary>
+    /// returns the current progress. The repair continues in the background after the deadline; call this method again for an update.</summary>
     /// <param name="member">The member to repair.</param>
     /// <param name="trusts">True to keep the member's state instead of copying the leader's. Refused if a majority of the members agree on a different
     /// state.</param>
@@ -204,7 +205,8 @@ public sealed class Replica
     }
 
     /// <summary>Reports whether the process is low on memory. Call this only when the value changes. While memory is low, a leader refuses puts, including
-    /// forwarded puts (<see cref="RefusalReason.LowOnMemory"/>). A follower is not affected, because it cannot refuse committed entries.</summary>
+    /// forwarded puts (<see cref="RefusalReason.LowOnMemory"/>). Low memory does not affect a follower, because a follower cannot refuse committed
+    /// entries.</summary>
     public void ReportMemory(bool isLow) => _inputs.AddEvent(new MemoryPressureInput(isLow));
 
     /// <summary>Reports that a connection to a peer was opened or reopened.</summary>
@@ -213,7 +215,7 @@ public sealed class Replica
     /// <summary>Reports that a connection to a peer was lost, along with all frames queued on it.</summary>
     public void PeerLost(NodeId peer, PeerChannel channel) => _inputs.AddEvent(new PeerConnectionChange(peer, channel, IsConnected: false));
 
-    /// <summary>Reports that all connections from a peer have ended. Call this after their last frame was received.</summary>
+    /// <summary>Reports that all connections from a peer have ended. Call this only after the last frame from those connections was received.</summary>
     public void PeerDisconnected(NodeId peer) => _inputs.AddEvent(new PeerDisconnectedInput(peer));
 
     /// <summary>Reports evidence that a peer's process has ended. If the peer is the leader, a failover begins at once.</summary>
@@ -237,9 +239,9 @@ public sealed class Replica
     /// <summary>Runs one iteration of the event loop: handles every queued input, and applies committed entries for a few milliseconds. Event loop
     /// only.</summary>
     /// <param name="nowMs">Monotonic milliseconds.</param>
-    /// <param name="clock">Read again after the inputs are dequeued, in case the thread was paused and <paramref name="nowMs"/> is stale. Otherwise a lease
-    /// renewal could be timestamped before it was sent. Null if no time passes during an iteration.</param>
-    /// <returns>True if there was anything to do.</returns>
+    /// <param name="clock">The clock to read after the inputs are dequeued; null if no time passes during an iteration. If the thread was paused,
+    /// <paramref name="nowMs"/> is stale. With a stale time, a lease renewal could get a timestamp from before it was sent.</param>
+    /// <returns>True if the iteration did any work.</returns>
     /// <exception cref="RaftInvariantException">A safety rule is broken: the node must stop (exit code 5).</exception>
     /// <exception cref="LostEntriesException">The disk has lost synced data: the node must stop (exit code 3).</exception>
     public bool RunOnce(long nowMs, NodeClock? clock = null) => _loop.Run(nowMs, clock);
@@ -262,7 +264,7 @@ public sealed class Replica
     /// <summary>The load of the input queue.</summary>
     internal InputQueueStats InputQueueStats => _inputs.Load;
 
-    /// <summary>The load of the event loop's own queues and tables. Event loop only.</summary>
+    /// <summary>The current sizes of the event loop's own queues and tables. Event loop only.</summary>
     internal EventLoopStats EventLoopStats => _loop.Load;
 
     /// <summary>Creates a proposer for a background job that a test runs between iterations. Event loop only.</summary>
@@ -271,7 +273,7 @@ public sealed class Replica
     /// <summary>Makes current and future calls of <see cref="WaitForInput"/> return at once.</summary>
     internal void EndWaiting() => _inputs.Stop();
 
-    /// <summary>Fails all pending requests, because the node has stopped. The event loop calls this last.</summary>
+    /// <summary>Fails all pending requests, because the node has stopped. This is the last call that the event loop makes.</summary>
     internal void AbandonWaiters() => _loop.Stop();
 
     private ValueTask<RefusalReason> EnqueueRead(long revision, long deadlineMs, ContinuationThread resumeOn, bool waitsForLeader = false)
@@ -293,7 +295,7 @@ public sealed class Replica
         return new ValueTask<RefusalReason>(refusal);
     }
 
-    // Background work inherits the span of the request that started it, and may outlive that span. So ignore spans that have ended.
+    // Ignore spans that have ended. Background work inherits the span of the request that started it, and may outlive that span.
     private RequestTrace? TraceOfCaller() => _tracing?.HasListeners() == true && Activity.Current is { Recorded: true, IsStopped: false } caller
         ? new RequestTrace(_tracing, caller.Context, Status.Configuration.Find(_options.Raft.Id)?.Name) : null;
 
@@ -312,7 +314,7 @@ public sealed class Replica
             ? input.Completion.Task : Task.FromResult(new AdminOutcome(AdminResult.Overloaded, NodeId.None)));
     }
 
-    /// <summary>Builds a cluster view from the last published status. Used when the node has stopped or is overloaded.</summary>
+    /// <summary>Builds a cluster view from the last published status. This view is the fallback when the node has stopped or is overloaded.</summary>
     private ClusterView LastView()
     {
         NodeStatus status = Status;

@@ -31,8 +31,8 @@ internal sealed class SnapshotDispatcher(LoopContext context, LogState log, LogR
     /// <summary>Sends a snapshot to a follower that needs entries that are no longer on disk.</summary>
     public void Wanted(NodeId peer) => Send(peer, Math.Max(log.BaseIndex, retention.DamagedBeforeIndex));
 
-    /// <summary>Handles a member's request for this leader's state. The member retries the request if no chunk arrives; a transfer in progress then resumes at
-    /// the member's offset.</summary>
+    /// <summary>Handles a member's request for this leader's state. The member repeats its request if no chunk arrives. If a transfer is already in progress,
+    /// it resumes at the member's offset.</summary>
     private void Handle(RepairSnapshotRequest request)
     {
         bool isForThisLeader = context.IsLeader && request.Term == context.Core.Term && context.Core.Configuration.IsMember(request.From);
@@ -42,7 +42,7 @@ internal sealed class SnapshotDispatcher(LoopContext context, LogState log, LogR
         }
     }
 
-    /// <summary>Handles a follower's response. The Raft core receives the same response.</summary>
+    /// <summary>Handles a follower's response. The follower's response also goes to the Raft core.</summary>
     private void Handle(InstallSnapshotResponse response)
     {
         if (retention.InTransfer.Count > 0 && response.Term == context.Core.Term)
@@ -89,7 +89,7 @@ internal sealed class SnapshotDispatcher(LoopContext context, LogState log, LogR
     {
         if (scheduler.Provide(minIndex) is not { } index)
         {
-            // No snapshot is available now. The Raft core will request one again.
+            // No snapshot is available now. The Raft core will request a snapshot again.
             context.Core.SnapshotSendingEnded(peer);
             return;
         }

@@ -43,8 +43,8 @@ internal sealed class SnapshotInstaller(
         }
     }
 
-    /// <summary>Replaces this node's corrupt state with the leader's snapshot. The snapshot is at least as recent as the old state. If this node has already
-    /// committed all of the snapshot's entries, the log stays unchanged.</summary>
+    /// <summary>Replaces this node's corrupt state with the leader's snapshot. The snapshot is at least as recent as the state that it replaces. If this node
+    /// has already committed all of the snapshot's entries, the log stays unchanged.</summary>
     public void Replace(SnapshotReceivedEvent received)
     {
         SnapshotMetadata snapshot = received.Metadata;

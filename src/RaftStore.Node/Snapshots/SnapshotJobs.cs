@@ -2,7 +2,7 @@ namespace RaftStore.Node.Snapshots;
 
 /// <summary>Write this state to a snapshot file.</summary>
 /// <param name="Reader">The state, captured in constant time. The saver disposes of the reader.</param>
-/// <param name="Metadata">Describes the state; the length is not known yet.</param>
+/// <param name="Metadata">The snapshot's metadata, without the file's length, which is not known yet.</param>
 /// <param name="Space">Estimates the disk space that the snapshot needs, and the space that it will free.</param>
 internal sealed record SaveSnapshotJob(KvReader Reader, SnapshotMetadata Metadata, SnapshotSpaceEstimator Space);
 
@@ -48,7 +48,7 @@ internal sealed record SnapshotSaveFailedEvent(SnapshotMetadata Metadata);
 
 internal sealed record ChunkReadyEvent(NodeId Peer, long Term, PeerFrame Frame, SnapshotTransfer Progress);
 
-/// <summary>Sending to a follower has ended.</summary>
+/// <summary>A snapshot transfer to a follower has ended.</summary>
 /// <param name="IsInstalled">True if the follower has installed the snapshot; false if the transfer was abandoned.</param>
 internal sealed record SendEndedEvent(NodeId Peer, long Term, bool IsInstalled);
 

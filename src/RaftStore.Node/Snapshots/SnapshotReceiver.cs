@@ -4,8 +4,9 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>Assembles a snapshot from the leader's chunks, and verifies its checksums and state hash. Verification holds only one version in memory at a time.
-/// The file gets its final name only after verification, so a corrupt snapshot from the sender can never prevent a restart. Snapshot thread only.</summary>
+/// <summary>Assembles a snapshot from the leader's chunks, and verifies its checksums and state hash. Verification holds only one key version in memory at a
+/// time. The file gets its final name only after verification, so a corrupt snapshot from the sender can never prevent a restart. Snapshot thread
+/// only.</summary>
 internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, InputQueue inputs)
 {
     private InstallSnapshot? _checked;
@@ -14,7 +15,7 @@ internal sealed class SnapshotReceiver(SnapshotStore store, int pieceBytes, Inpu
     private bool _isUndecided;
 
     /// <summary>True if a received snapshot can be checked now. The check waits until the event loop has decided whether to load the previous snapshot.
-    /// Otherwise the new file could replace a snapshot that the node is about to load.</summary>
+    /// Without this wait, the new file could replace a snapshot that the node is about to load.</summary>
     public bool CanCheck => _checked is not null && !_isUndecided;
 
     /// <summary>Handles a chunk, and reports how much of the file is complete.</summary>

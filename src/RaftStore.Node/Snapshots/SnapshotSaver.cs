@@ -5,7 +5,8 @@ namespace RaftStore.Node.Snapshots;
 /// <summary>Writes a captured state to a snapshot file. Snapshot thread only.</summary>
 internal sealed class SnapshotSaver(SnapshotStore store, SnapshotRateLimiter rate)
 {
-    /// <summary>Blocks the calling thread until the given time, and returns the current time; null to write without waiting.</summary>
+    /// <summary>A callback that blocks until the given time, and then returns the current time. If the callback is null, snapshots are written without
+    /// waiting.</summary>
     public Func<long, long>? WaitUntil { get; set; }
 
     /// <summary>Writes the file and makes it durable under its final name.</summary>

@@ -7,14 +7,15 @@ namespace RaftStore.Node.Snapshots;
 /// <summary>Decides when this node takes a snapshot of its state, and tracks the newest durable snapshot. Event loop only.</summary>
 internal sealed class SnapshotScheduler : LoopComponent
 {
-    /// <summary>The delay after a snapshot that failed for lack of space, or that was taken on a full disk. The delay also gives an operator time to free
-    /// space.</summary>
+    /// <summary>How long to delay the next snapshot if the last snapshot failed for lack of space, or was taken on a full disk. The delay also gives an
+    /// operator time to free space.</summary>
     private const long RetryMs = 10_000;
 
     /// <summary>How long to wait before the next snapshot, so that the log can be purged and the disk checked again first.</summary>
     private const long SettleMs = 2_000;
 
-    /// <summary>How long to reserve disk space after an incoming snapshot did not fit. This is long enough for the leader to retry the transfer.</summary>
+    /// <summary>How long to reserve disk space after an incoming snapshot did not fit. The reservation lasts long enough for the leader to retry the
+    /// transfer.</summary>
     private const long IncomingReserveMs = 5_000;
 
     /// <summary>How often the event loop checks whether the next snapshot would still fit on the disk.</summary>
@@ -24,7 +25,7 @@ internal sealed class SnapshotScheduler : LoopComponent
     /// burst would slow down the writes and soon be out of date.</summary>
     private const int BurstFactor = 4;
 
-    /// <summary>Writes count as a burst if, at their current rate, a snapshot would be due within this many milliseconds.</summary>
+    /// <summary>A burst is a write rate high enough to make a snapshot due within this many milliseconds.</summary>
     private const long BurstWindowMs = 20_000;
 
     /// <summary>A burst ends once the write rate has been below the burst threshold for this many milliseconds.</summary>
@@ -81,8 +82,8 @@ internal sealed class SnapshotScheduler : LoopComponent
     /// <summary>True if a due snapshot must start at once, instead of being staggered with the other members' snapshots.</summary>
     private bool IsUrgent => _isLatestDamaged || _retention.DamagedBeforeIndex > LatestIndex || !_log.HasSpace || _log.IsDueForTightDisk || IsLogLong(2);
 
-    /// <summary>The delay before a routine snapshot. All members have the same log, so their snapshots become due at the same moment. The voters take turns in
-    /// the order of their ids, so that the others still form a fast quorum.</summary>
+    /// <summary>The delay before a routine snapshot. All members have the same log, so their snapshots become due at the same moment. The voters write their
+    /// snapshots one after another, in id order, so that the voters that are not writing a snapshot can still commit quickly.</summary>
     private long StaggerMs => _applier.Store?.SnapshotBytes * 1000 / _context.Options.SnapshotBytesPerSecond is >= MinStaggerMs and long durationMs
         ? durationMs * Math.Max(0, _context.Core.AppliedConfiguration.AllVoterIds.IndexOf(_context.Self)) : 0;
 
@@ -97,8 +98,8 @@ internal sealed class SnapshotScheduler : LoopComponent
     /// <summary>True if the state has shrunk by more than an eighth since the last snapshot attempt, so a retry need not wait.</summary>
     private bool HasShrunk => _applier.Store is { } store && store.SnapshotBytes < _triedBytes - (_triedBytes / 8);
 
-    /// <summary>False until a newly joined node has applied a configuration entry. Until then, the node has only the member list that it received on joining.
-    /// That list is newer than the applied state, so a snapshot must not record it.</summary>
+    /// <summary>False until a newly joined node has applied a configuration entry. At first, a new node has only the member list that it received on joining. A
+    /// snapshot must not record that initial list, because the list is newer than the applied state.</summary>
     private bool KnowsMembers => !_initialMembers.IsLearner(_context.Self) || !ReferenceEquals(_context.Core.AppliedConfiguration, _initialMembers);
 
     public override void Register(InputRouter inputs)
@@ -116,7 +117,7 @@ internal sealed class SnapshotScheduler : LoopComponent
         _retention.ReleaseWhenDue(LatestIndex);
         _saving?.Space.IsUrgent = _applier.IsMemoryShort && _applier.Store!.HasGarbage;
 
-        // While a snapshot is being loaded there is no store. The new store will count its steps from 0.
+        // While a snapshot is being loaded there is no store. The new store's step counter will start at 0.
         _savedSteps = _applier.Store is null ? 0 : _savedSteps;
         if (_context.NowMs >= _nextCheckMs && _applier.Store is { } store)
         {
@@ -131,7 +132,8 @@ internal sealed class SnapshotScheduler : LoopComponent
         }
     }
 
-    /// <summary>Takes a snapshot if one is due. A corrupt state is never saved, because the snapshot would replace the correct log entries.</summary>
+    /// <summary>Takes a snapshot if one is due. A corrupt state is never saved, because its snapshot would cause the correct log entries to be
+    /// purged.</summary>
     public override void EndIteration()
     {
         _dueSinceMs = _context.Divergence is null && IsDue && KnowsMembers ? _dueSinceMs ?? _context.NowMs : null;
@@ -203,12 +205,13 @@ internal sealed class SnapshotScheduler : LoopComponent
         _notBeforeMs = _context.NowMs + (canReleaseLog ? LogRetention.ReleaseMs : RetryMs);
         if (canReleaseLog)
         {
-            // Entries retained for followers may have filled the disk. Release them to make space for a snapshot; followers can catch up from a snapshot.
+            // Entries retained for followers may have filled the disk. Release the retained entries to make space; the followers can catch up from a snapshot
+            // instead.
             _log.Release(LatestIndex, long.MaxValue);
         }
     }
 
-    /// <summary>Handles damage to the newest snapshot on disk. The state is still in memory, so a new snapshot is written.</summary>
+    /// <summary>Handles damage to the newest snapshot on disk. The node writes a new snapshot from the state in memory.</summary>
     private void Handle(DamagedSnapshot damaged)
     {
         _context.DamagedSnapshot = damaged;
@@ -219,7 +222,7 @@ internal sealed class SnapshotScheduler : LoopComponent
         }
     }
 
-    /// <summary>Handles damage in the applied part of the log. That part is no longer read for followers, and a new snapshot will replace it.</summary>
+    /// <summary>Handles damage in the applied part of the log. The damaged part is no longer read for followers, and a new snapshot will replace it.</summary>
     private void Handle(DamagedLog damaged)
     {
         _context.DamagedLog = damaged;
@@ -252,7 +255,7 @@ internal sealed class SnapshotScheduler : LoopComponent
     /// <summary>The disk space for a snapshot of this size.</summary>
     private SnapshotSpaceEstimator SpaceFor(long stateBytes) => new(stateBytes, _latestBytes + _log.PurgeableBytes);
 
-    // _saving may already refer to a newer snapshot that was started for a follower; keep it in that case.
+    // Do not clear _saving if it already refers to a newer snapshot, which was started for a follower.
     private void Ended(SnapshotMetadata metadata)
     {
         _saving = _saving?.Metadata.LastIncluded == metadata.LastIncluded ? null : _saving;

@@ -6,7 +6,7 @@ namespace RaftStore.Node.Snapshots;
 /// <summary>Sends one snapshot to one follower, with a window of chunks. Sending resumes at the offset that the follower acknowledges. Snapshot thread
 /// only.</summary>
 /// <remarks>If the follower stops responding, the sender probes the follower by sending the last byte again. An open connection is reliable and ordered, so the
-/// response shows whether everything before that byte has arrived. For example, if 4 MiB were sent and the follower acknowledges 3 MiB, the last MiB is
+/// response to a probe shows whether all earlier bytes have arrived. For example, if 4 MiB were sent and the follower acknowledges 3 MiB, the last MiB is
 /// resent.</remarks>
 internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, int chunkBytes, long nowMs)
 {
@@ -16,15 +16,15 @@ internal sealed class SnapshotSender(NodeId peer, long term, SnapshotFile file, 
     /// <summary>The sender probes a follower that has not responded for this long. A probe costs a few hundred bytes.</summary>
     private const long ProbeMs = 200;
 
-    /// <summary>The maximum delay between probes; the delay doubles with each probe. The cap limits how long the sender takes to notice that the follower has
+    /// <summary>The maximum delay between probes; the delay doubles with each probe. The delay is capped so that the sender soon notices when the follower has
     /// installed the snapshot.</summary>
     private const long MaxProbeMs = 1_000;
 
     /// <summary>The leader stops sending to a follower that is silent for this long. If the follower is alive, the core requests a snapshot again.</summary>
     private const long SilentMs = 30_000;
 
-    /// <summary>The leader stops sending to a follower that responds but makes no progress for this long. The timeout is longer than a follower needs to load
-    /// any snapshot.</summary>
+    /// <summary>The leader stops sending to a follower that responds but makes no progress for this long. The timeout gives a follower enough time to load even
+    /// the largest snapshot.</summary>
     private const long StuckMs = 600_000;
 
     // For each pending probe: how many bytes had been sent before the probe.

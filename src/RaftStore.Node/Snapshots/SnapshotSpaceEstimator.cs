@@ -18,7 +18,8 @@ internal sealed class SnapshotSpaceEstimator(long stateBytes, long givenBackByte
         set => Volatile.Write(ref _writtenBytes, value);
     }
 
-    /// <summary>True to write without a rate limit, because memory is low and the snapshot pins dropped versions. Set by the event loop.</summary>
+    /// <summary>True to write the snapshot without a rate limit, because memory is low and dropped key versions cannot be freed until the snapshot is finished.
+    /// Set by the event loop.</summary>
     public bool IsUrgent
     {
         get => Volatile.Read(ref field);

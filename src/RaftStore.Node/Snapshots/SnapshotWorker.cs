@@ -3,11 +3,11 @@ using RaftStore.Storage.Snapshots;
 
 namespace RaftStore.Node.Snapshots;
 
-/// <summary>Does slow I/O for the event loop, one job at a time: writes, sends, receives and loads snapshots, and writes the quarantine mark. In production it
-/// has its own thread; in a simulation, the simulator calls it.</summary>
+/// <summary>Does slow I/O for the event loop, one job at a time: writes, sends, receives and loads snapshots, and writes the quarantine mark. The worker has
+/// its own thread in production; in a simulation, the simulator calls the worker.</summary>
 public sealed class SnapshotWorker
 {
-    /// <summary>Maximum number of chunks that may wait to be written. Further chunks are dropped, and the sender resends them.</summary>
+    /// <summary>Maximum number of chunks that may wait to be written. Chunks beyond the limit are dropped, and the sender resends them.</summary>
     internal const int MaxChunks = 8;
 
     /// <summary>How many chunks of a file are checked or loaded in one step. A step takes a few milliseconds, so that other jobs do not wait long.</summary>
@@ -66,8 +66,8 @@ public sealed class SnapshotWorker
 
     private bool HasWorkLocked => _jobs.Count > 0 || _isWoken || _hasJob;
 
-    /// <summary>Blocks the calling thread until the given time, and returns the current time. This callback enforces the rate limit for writing snapshots. If
-    /// null, as in a simulation, snapshots are written without waiting.</summary>
+    /// <summary>A callback that blocks until the given time, and then returns the current time. The callback enforces the rate limit for writing snapshots. If
+    /// the callback is null, as in a simulation, snapshots are written without waiting.</summary>
     internal Func<long, long>? WaitUntil
     {
         set => _saver.WaitUntil = value;

@@ -11,11 +11,11 @@ namespace RaftStore.Node.StateMachine;
 internal sealed class Applier
 #pragma warning restore CA1001
 {
-    /// <summary>How long one iteration may apply entries, in microseconds. Heartbeats, votes and responses wait meanwhile. The limit leaves time for the rest
-    /// of the iteration, which should finish within 10 ms in total.</summary>
+    /// <summary>How long one iteration may apply entries, in microseconds. Heartbeats, votes and responses are delayed while entries are being applied. The
+    /// limit leaves time for the rest of the iteration, which should finish within 10 ms in total.</summary>
     public const int SliceUs = 5000;
 
-    /// <summary>How many versions to write or drop before checking the clock again. Each takes 1 to 4 µs.</summary>
+    /// <summary>How many versions to write or drop before checking the clock again. Writing or dropping one version takes 1 to 4 µs.</summary>
     public const int VersionsAtOnce = 64;
 
     /// <summary>The minimum time budget for reclaiming memory in one iteration, in microseconds. Under load, the budget grows to twice the time spent applying
@@ -72,8 +72,8 @@ internal sealed class Applier
     /// <summary>The cluster time of the last visible batch, in milliseconds.</summary>
     public long ClusterTimeMs { get; private set; }
 
-    /// <summary>The last index of the batch being applied, or of the last finished batch if none is in progress. A snapshot that replaces this state must
-    /// include this entry.</summary>
+    /// <summary>The last index of the batch being applied, or of the last finished batch if none is in progress. A snapshot can replace the state only if the
+    /// snapshot reaches at least this index.</summary>
     public long StartedIndex => _batch?.LastIndex ?? _done.Index;
 
     /// <summary>True if there is something to apply, or memory to reclaim.</summary>
@@ -84,8 +84,8 @@ internal sealed class Applier
 
     private bool CanApply => _store is not null && (_batch is not null || (_core.NextToApply(_done.Index) is not null && !MustReclaim));
 
-    /// <summary>True if applying must wait because dropped versions fill the memory. The wait is short, unless a snapshot that is being written still
-    /// references those versions.</summary>
+    /// <summary>True if no entries can be applied until the memory of dropped key versions is reclaimed. Reclaiming is quick, unless a snapshot in progress
+    /// still references the dropped versions.</summary>
     private bool MustReclaim => _store!.MemoryBytes > _context.Options.MaxStoreBytes && (_store.HasGarbage || _store.Reclaim(0, isMemoryShort: true));
 
     /// <summary>Applies the next entries for at most <see cref="SliceUs"/>. Each batch becomes visible atomically, before its writes are
@@ -134,7 +134,7 @@ internal sealed class Applier
     }
 
     /// <summary>Drops the state, to free memory for the snapshot that replaces it. Until the snapshot is loaded, nothing is applied.</summary>
-    /// <param name="snapshotIndex">The last entry of that snapshot.</param>
+    /// <param name="snapshotIndex">The last index of the snapshot that replaces the state.</param>
     /// <returns>The dropped state, for another thread to dispose of; null if there was none.</returns>
     public KvStore? DropState(long snapshotIndex)
     {
@@ -146,15 +146,15 @@ internal sealed class Applier
         // The dropped state may come from a snapshot that Apply has not reported yet. Cancel that report.
         _isReplaced = false;
 
-        // Cancel all reads that still use the dropped state. They run on their own threads.
+        // Cancel all reads that still use the dropped state. The reads run on their own threads.
         _ = _dropped.CancelAsync();
         _dropped = new CancellationTokenSource();
         _writes.SnapshotInstalled(snapshotIndex);
         return dropped;
     }
 
-    /// <summary>Installs the state of a snapshot. The snapshot must be newer than the dropped state, or at least as new if it replaces a corrupt
-    /// state.</summary>
+    /// <summary>Installs the state of a snapshot. The snapshot must be newer than the dropped state. If the dropped state was corrupt, a snapshot at the same
+    /// index is allowed too.</summary>
     public void Install(KvStore store, SnapshotMetadata metadata)
     {
         Invariant.Check(_store is null, $"a snapshot of {metadata.LastIncluded} cannot be installed before the state at {Last} is dropped");
@@ -228,7 +228,7 @@ internal sealed class Applier
         return false;
     }
 
-    /// <summary>Begins or continues an entry.</summary>
+    /// <summary>Starts or continues applying an entry.</summary>
     /// <returns>True if the entry is finished.</returns>
     private bool TryFinishEntry(EntryBatch batch, out KvResult result)
     {

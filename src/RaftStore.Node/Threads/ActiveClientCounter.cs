@@ -18,7 +18,7 @@ public sealed class ActiveClientCounter
         }
     }
 
-    /// <summary>Starts a new counting period.</summary>
+    /// <summary>Returns the count of active connections, and resets it.</summary>
     /// <returns>The number of connections that were active since the last call.</returns>
     internal int Take()
     {

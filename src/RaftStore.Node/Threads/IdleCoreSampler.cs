@@ -3,7 +3,7 @@ using System.Globalization;
 
 namespace RaftStore.Node.Threads;
 
-/// <summary>Samples the number of idle cores. It reports to <see cref="IProcessTuning"/> four times a second, and to <see cref="InlinePolicy"/> once a
+/// <summary>Samples the number of idle cores. The sampler reports to <see cref="IProcessTuning"/> four times a second, and to <see cref="InlinePolicy"/> once a
 /// second.</summary>
 internal sealed class IdleCoreSampler : IDisposable
 {
@@ -50,8 +50,8 @@ internal sealed class IdleCoreSampler : IDisposable
     }
 
     /// <summary>Reads the total idle time from <c>/proc/stat</c>, or from a file in the same format.</summary>
-    /// <returns>0 if the file cannot be read: it is missing or inaccessible, or too many files are open. No core then counts as idle, so high load never
-    /// triggers offloading.</returns>
+    /// <returns>The idle time in seconds, or 0 if the file cannot be read. The file may be missing or inaccessible, or too many files may be open. Without the
+    /// file, no core counts as idle, so high load never moves work off the event loop's thread.</returns>
     internal static double IdleSeconds(string path = "/proc/stat")
     {
         try

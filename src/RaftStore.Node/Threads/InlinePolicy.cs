@@ -6,7 +6,7 @@ namespace RaftStore.Node.Threads;
 /// thread. Work is offloaded if syncs are slow, or if the event loop is busy while other cores are idle. Thread-safe, unless marked otherwise.</summary>
 internal sealed class InlinePolicy
 {
-    /// <summary>A log write counts as slow above this duration. Waking another thread is then cheaper than writing inline.</summary>
+    /// <summary>A log write counts as slow above this duration. For a slow write, waking another thread is cheaper than writing inline.</summary>
     private const long SlowMicroseconds = 4000;
 
     /// <summary>Once the average log write takes less than this, writes run inline again. The gap between the two thresholds prevents flapping.</summary>
@@ -14,8 +14,8 @@ internal sealed class InlinePolicy
 
     private const double FullShare = 0.8;
 
-    /// <summary>Work runs inline again once the load falls below this value. Offloading itself lowers the load, so the value is less than half of
-    /// <see cref="FullShare"/> to prevent flapping.</summary>
+    /// <summary>Work runs inline again once the load falls below this value. Offloading work lowers the load. To prevent flapping, this threshold is less than
+    /// half of <see cref="FullShare"/>.</summary>
     private const double LightShare = 0.35;
 
     private long _averageMicroseconds;

@@ -1,8 +1,8 @@
 namespace RaftStore.Node.Threads;
 
 /// <summary>Runs an action at a fixed interval on a thread of its own.</summary>
-/// <remarks>A dedicated thread wakes up once per call. A <see cref="Timer"/> would wake several threads per call, and would fire late while the thread pool is
-/// busy.</remarks>
+/// <remarks>With a dedicated thread, each call of the action wakes only one thread. A <see cref="Timer"/> would wake several threads per call, and would fire
+/// late while the thread pool is busy.</remarks>
 public sealed class PeriodicThread : IDisposable
 {
     private volatile bool _isStopped;

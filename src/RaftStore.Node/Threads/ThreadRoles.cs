@@ -55,7 +55,8 @@ internal sealed class ThreadRoles(Func<long> nowMs)
     }
 
     /// <summary>Called by the event loop's thread after it has written.</summary>
-    /// <returns>False if the write took so long that the other thread now runs the event loop. The caller then keeps writing the log.</returns>
+    /// <returns>False if the write took so long that the other thread now runs the event loop. After such a takeover, the calling thread remains the log
+    /// writer.</returns>
     public bool EndWriting()
     {
         lock (_gate)
@@ -71,7 +72,7 @@ internal sealed class ThreadRoles(Func<long> nowMs)
         }
     }
 
-    /// <summary>Called by the event loop's thread to delegate log writes to the other thread. Wakes that thread if it is idle.</summary>
+    /// <summary>Called by the event loop's thread to delegate log writes to the other thread. Wakes the other thread if it is idle.</summary>
     public void OfferLog()
     {
         lock (_gate)
@@ -141,7 +142,7 @@ internal sealed class ThreadRoles(Func<long> nowMs)
     }
 }
 
-/// <summary>The job of one of a node's two main threads.</summary>
+/// <summary>The role of a main thread; each node has two main threads.</summary>
 internal enum ThreadRole
 {
     /// <summary>The node is stopping, and the thread should end.</summary>

@@ -21,10 +21,11 @@ internal enum ContinuationMode
 /// callers. Event loop only.</summary>
 internal sealed class CompletionBatch
 {
-    /// <summary>How long continuations may run on the event loop's thread after an iteration. The rest go to the thread pool.</summary>
+    /// <summary>How long continuations may run on the event loop's thread after an iteration. After that time, the remaining continuations go to the thread
+    /// pool.</summary>
     public const int MaxInlineMs = 5;
 
-    /// <summary>The maximum number of callers that one work item resumes. It is low enough to spread a large batch over all processors.</summary>
+    /// <summary>The maximum number of callers that one work item resumes. The limit is low enough to spread a large batch over all processors.</summary>
     private const int WorkItemLength = 64;
 
     /// <summary>Maximum number of work items to keep for reuse.</summary>

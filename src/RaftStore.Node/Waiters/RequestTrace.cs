@@ -13,7 +13,8 @@ internal sealed class RequestTrace(ActivitySource source, ActivityContext parent
     /// <summary>A follower waits for the leader's response to a write.</summary>
     public const string Forward = "raft.forward";
 
-    /// <summary>The leader writes the entry to its own disk. This is not a stage: it overlaps <see cref="Quorum"/>, and may outlast the request.</summary>
+    /// <summary>The leader writes the entry to its own disk. The disk write is not a stage of the request: it overlaps <see cref="Quorum"/>, and may outlast
+    /// the request.</summary>
     public const string Log = "raft.log";
 
     /// <summary>The leader waits until a majority has the entry on disk.</summary>

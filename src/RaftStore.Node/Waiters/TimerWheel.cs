@@ -7,7 +7,8 @@ internal sealed class TimerWheel
     /// <summary>The base-2 logarithm of a slot's length in milliseconds.</summary>
     private const int SlotShift = 4;
 
-    /// <summary>One turn of 512 slots takes 8 s, longer than the usual request timeout. Later deadlines stay in their slot for extra turns.</summary>
+    /// <summary>One turn of 512 slots takes 8 s, longer than the usual request timeout. A deadline that is more than one turn away stays in its slot for
+    /// several turns of the wheel.</summary>
     private const int SlotCount = 512;
 
     private readonly Waiter?[] _first = new Waiter?[SlotCount];

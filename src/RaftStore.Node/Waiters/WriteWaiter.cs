@@ -2,7 +2,7 @@ namespace RaftStore.Node.Waiters;
 
 internal enum WriteStage : byte
 {
-    /// <summary>The write is not proposed or forwarded yet. If the caller stops waiting now, the write was certainly not applied.</summary>
+    /// <summary>The write is not proposed or forwarded yet. If the caller stops waiting in this stage, the write was certainly not applied.</summary>
     Waiting,
 
     /// <summary>The write is in this node's log.</summary>
@@ -42,10 +42,10 @@ internal sealed class WriteWaiter(WaiterPool<WriteWaiter> pool) : PooledCompleti
     /// (committed).</summary>
     public long Key { get; set; }
 
-    /// <summary>The term of the write's entry. Valid while the write is proposed or forwarded.</summary>
+    /// <summary>The term of the write's entry. The term is valid only while the write is proposed or forwarded.</summary>
     public long Term { get; set; }
 
-    /// <summary>The node to which the write was forwarded. Valid while the write is forwarded.</summary>
+    /// <summary>The node to which the write was forwarded. The value is valid only while the write is forwarded.</summary>
     public NodeId ForwardedTo { get; set; }
 
     /// <summary>When the write was forwarded, in milliseconds on the event loop's clock.</summary>

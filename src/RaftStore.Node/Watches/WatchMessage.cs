@@ -2,8 +2,8 @@ using RaftStore.Kv.Mvcc;
 
 namespace RaftStore.Node.Watches;
 
-/// <summary>One change of a key. It is copied out of the store once, and shared by the watches that report it.</summary>
-/// <param name="Item">The new version. After a deletion it has no value, and its version is 0.</param>
+/// <summary>One change of a key. A change is copied out of the store once, and shared by the watches that report it.</summary>
+/// <param name="Item">The new version. For a deletion, the item has no value and its version number is 0.</param>
 /// <param name="Previous">The version that was replaced or deleted; null if there was none, or if the watch did not request previous versions.</param>
 public sealed record WatchedChange(KvItem Item, KvItem? Previous)
 {
@@ -16,8 +16,8 @@ public sealed record WatchedChange(KvItem Item, KvItem? Previous)
     /// <summary>The total length of the change's keys and values, in bytes.</summary>
     public long Bytes => (long)Item.Key.Length + Item.Value.Length + (Previous is { } previous ? previous.Key.Length + previous.Value.Length : 0);
 
-    /// <summary>The estimated memory of changes with their encodings, in bytes.</summary>
-    /// <param name="bytes">The total length of their keys and values.</param>
+    /// <summary>Estimates how many bytes of memory some changes use, including their encoded forms.</summary>
+    /// <param name="bytes">The total length of the changes' keys and values.</param>
     public static long MemoryOf(long count, long bytes) => (count * OverheadBytes) + (2 * bytes);
 
     /// <summary>Copies a change out of the store.</summary>
@@ -41,7 +41,7 @@ public sealed class WatchMessage(long revision)
     /// <summary>The total length of the message's keys and values, in bytes.</summary>
     public long Bytes { get; private set; }
 
-    /// <summary>The estimated memory of the message with its encodings, in bytes.</summary>
+    /// <summary>The estimated memory use of the message in bytes, including its encoded forms.</summary>
     public long MemoryBytes => WatchedChange.MemoryOf(_changes.Count, Bytes);
 
     /// <summary>Adds a change. Call this only before the message is published.</summary>

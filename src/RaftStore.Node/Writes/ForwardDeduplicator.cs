@@ -11,8 +11,8 @@ internal enum DeduplicationResult
 }
 
 /// <summary>Accepts each forwarded command at most once, even if the transport delivers it twice. Each command names the term in which the receiver must be the
-/// leader. The node remembers the commands of its last few terms as leader, but not across restarts. Commands for other terms get no response. Such a command
-/// may already have been applied, so a refusal could be wrong. Event loop only.</summary>
+/// leader. The node remembers the commands of its last few terms as leader, but not across restarts. A command for a term that the node does not remember gets
+/// no response. The node cannot refuse the command, because the command may already have been applied. Event loop only.</summary>
 internal sealed class ForwardDeduplicator
 {
     /// <summary>How many recent ids to remember per sender. The window is far larger than any reordering in transit.</summary>

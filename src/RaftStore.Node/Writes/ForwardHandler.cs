@@ -70,7 +70,7 @@ internal sealed class ForwardHandler(LoopContext context, WaiterPool<WriteWaiter
             }
             else if (responder.Find(query.From, id) is null && _deduplicator.Check(query.Term, query.From, id) == DeduplicationResult.New)
             {
-                // The command was lost in transit. Any copy that arrives later is rejected.
+                // The command was lost in transit. If a copy of the command arrives later, it is rejected.
                 responder.Remember(query.From, new ForwardedResult(id, ForwardOutcome.NotLeader, default));
             }
         }

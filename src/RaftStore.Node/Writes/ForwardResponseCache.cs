@@ -7,11 +7,11 @@ namespace RaftStore.Node.Writes;
 internal sealed class ForwardResponseCache
 {
     /// <summary>How many responses are kept. A member's ids are consecutive, so a response is evicted after this many newer responses. At 10,000 writes per
-    /// second, a response stays cached for 0.4 s: twice as long as a member waits before asking for it again.</summary>
+    /// second, a response stays cached for 0.4 s. A member asks for a missing response after half that time.</summary>
     public const int MaxResponses = 4096;
 
-    /// <summary>The size limit for a cached response. A longer response, such as one with a key's previous value, is not cached. If such a response is lost,
-    /// the outcome is reported as unknown.</summary>
+    /// <summary>The size limit for a cached response. A longer response, such as one with a key's previous value, is not cached. If an uncached response is
+    /// lost, the write's outcome is reported as unknown.</summary>
     public const int MaxResponseBytes = 2 << 10;
 
     private readonly ForwardedResult[] _responses = new ForwardedResult[MaxResponses];
@@ -27,7 +27,7 @@ internal sealed class ForwardResponseCache
         }
     }
 
-    /// <summary>Finds the cached response to a forwarded write. The leader must have received the write.</summary>
+    /// <summary>Finds the cached response to a forwarded write. Call this only for a write that the leader has received.</summary>
     /// <returns>Null while the write is pending.</returns>
     public ForwardedResult? Find(ulong id)
     {
@@ -37,7 +37,7 @@ internal sealed class ForwardResponseCache
             return held;
         }
 
-        // A later write's response may have overwritten the requested one. In that case, report the outcome as unknown.
+        // If a later write's response has overwritten the requested response, report the outcome as unknown.
         return IsLater(held.Id, id) ? Unknown(id) : null;
     }
 

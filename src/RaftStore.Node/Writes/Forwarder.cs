@@ -101,7 +101,7 @@ internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless,
         }
     }
 
-    /// <summary>Stops looking for the pending writes in the log, because the snapshot may have replaced their entries.</summary>
+    /// <summary>Stops expecting the pending writes to appear in the log, because an installed snapshot may have replaced their entries.</summary>
     public void SnapshotInstalled()
     {
         for (WriteWaiter? write = _pending.First; write is not null; write = WaiterList<WriteWaiter>.After(write))
@@ -190,8 +190,8 @@ internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless,
         }
     }
 
-    // A former leader that does not respond is hung or partitioned, so outcomes can only come from the log. Fail a write before its deadline if the log will
-    // not show its outcome, or if there has been no leader for too long.
+    // A former leader that does not respond is hung or partitioned, so outcomes can only come from the log. Fail a write early if its outcome cannot be learned
+    // from the log, or if there has been no leader for too long.
     private void GiveUpFormerLeaders()
     {
         if (context.NowMs - _followedSinceMs < (long)LateHeartbeats * context.Options.Raft.HeartbeatIntervalMs)
@@ -294,7 +294,7 @@ internal sealed class Forwarder(LoopContext context, LeaderlessTimer leaderless,
                 Commit(write, result.Result, appliedIndex);
                 break;
             case ForwardOutcome.NotLeader or ForwardOutcome.ShuttingDown:
-                // The write was certainly not applied. It is retried at once with a new leader, or after a delay with the same leader.
+                // The write was certainly not applied. Retry the write at once if there is a new leader, or after a delay if the leader is the same.
                 _retryDelay.Begin(write.ForwardedTo, write.Term, context.NowMs);
                 Retry(write);
                 break;

@@ -5,7 +5,7 @@ namespace RaftStore.Node.Writes;
 
 /// <summary>Tracks writes whose entries are in this node's log, until they are visible and their callers have a response. Event loop only.</summary>
 /// <param name="retry">Retries a local write that was certainly not applied.</param>
-/// <param name="finish">Ends a write that is no longer in any list.</param>
+/// <param name="finish">Completes a write that has already been removed from all waiter lists.</param>
 internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> retry, WriteFinisher finish)
 {
     // The writes whose entries are not applied yet, by log index.
@@ -16,14 +16,14 @@ internal sealed class ProposedWrites(LoopContext context, Action<WriteWaiter> re
 
     public int Count => _inLog.Count + _applied.Count;
 
-    /// <summary>Adds a proposed write. The given index and the write's term identify its entry.</summary>
+    /// <summary>Adds a proposed write. The write's entry is identified by the given index and the write's term.</summary>
     public void Add(long index, WriteWaiter write)
     {
         write.Stage = WriteStage.Proposed;
         _inLog.Add(index, write);
     }
 
-    /// <summary>Records an applied entry. <see cref="StatePublished"/> later completes the writes at the entry's index.</summary>
+    /// <summary>Records an applied entry. The writes at the entry's index are completed later, in <see cref="StatePublished"/>.</summary>
     public void EntryApplied(EntryId entry, in KvResult result)
     {
         if (_inLog.Count == 0)

@@ -15,7 +15,7 @@ internal sealed class WriteAdmission(LoopContext context, LogState log)
     public void Begin()
     {
         // Entries can commit and be applied before this node has written them, so limit pending log writes as well as unapplied bytes. PendingBytes is halved
-        // because it counts large values twice.
+        // because it counts each large record at twice its length.
         _bytesLeft = context.Options.Raft.MaxUnappliedBytes - Math.Max(context.Core.UnappliedBytes, log.PendingBytes / 2);
         _logCost = 0;
         _isFirst = true;

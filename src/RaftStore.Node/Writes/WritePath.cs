@@ -154,7 +154,7 @@ internal sealed class WritePath : LoopComponent
     {
         if (entry.Id.Term > _appliedTerm)
         {
-            // Terms never decrease within a log. So a write of an earlier term that has not been applied by now never will be.
+            // Terms never decrease within a log, so the unapplied writes of earlier terms will never be applied.
             _appliedTerm = entry.Id.Term;
             _proposed.TermBegan(_appliedTerm);
             _forwarder.TermBegan(_appliedTerm);
@@ -340,7 +340,7 @@ internal sealed class WritePath : LoopComponent
 
     private void Finish(WriteWaiter write, WriteCertainty certainty, RefusalReason reason) => Finish(write, new WriteOutcome(certainty, reason, default));
 
-    /// <summary>Ends a write that is no longer in any list.</summary>
+    /// <summary>Completes a write that has already been removed from all waiter lists.</summary>
     private void Finish(WriteWaiter write, WriteOutcome outcome)
     {
         _context.Counters.RefusedWrites += outcome.Reason is RefusalReason.Overloaded or RefusalReason.DiskFull or RefusalReason.LowOnMemory ? 1 : 0;

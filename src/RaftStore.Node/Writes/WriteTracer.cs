@@ -17,7 +17,7 @@ internal sealed class WriteTracer(LoopContext context, PeerRpc rpc)
     private (NodeId Leader, long Term)? _accepting;
     private long _nextAskMs = long.MinValue;
 
-    /// <summary>True if forwarded writes may carry trace contexts. An older build would refuse such a frame and close the connection.</summary>
+    /// <summary>True if forwarded writes may carry trace contexts. An older build would refuse a frame with trace contexts and close the connection.</summary>
     public bool LeaderAcceptsTraces => _accepting == (context.Core.Leader, context.Core.Term);
 
     /// <summary>Begins the spans of a write that this leader has appended.</summary>
@@ -77,7 +77,7 @@ internal sealed class WriteTracer(LoopContext context, PeerRpc rpc)
             response => _accepting = response is { AcceptsTraces: true } ? (leader, term) : null);
     }
 
-    /// <summary>Forgets that the leader accepts trace contexts when its connection changes: it may have restarted with an older build.</summary>
+    /// <summary>Stops sending trace contexts if the connection to the leader has changed, because the leader may have restarted with an older build.</summary>
     public void Handle(PeerConnectionChange change)
     {
         if (change.Channel == PeerChannel.Bulk && change.Peer == _accepting?.Leader)

@@ -6,8 +6,8 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Core;
 
-/// <summary>The consensus core of one member. It takes inputs and produces ordered batches of work. It does no I/O, starts no thread and reads no clock, so its
-/// inputs and its seed fully determine its behavior. Not thread-safe.</summary>
+/// <summary>The consensus core of one member. The core takes inputs and produces ordered batches of work. The core does no I/O, starts no thread and reads no
+/// clock, so its inputs and its seed fully determine its behavior. Not thread-safe.</summary>
 public sealed partial class RaftNode
 {
     private readonly CoreState _state;
@@ -45,8 +45,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>Handles a message. An invalid message (wrong recipient, misaligned batches, an impossible term) is dropped.</summary>
-    /// <remarks>The caller has checked that the sender belongs to this cluster. <see cref="TermGuard"/> decides whether to accept the message, because two
-    /// nodes may temporarily have different configurations.</remarks>
+    /// <remarks>The caller has checked that the sender belongs to this cluster. The sender may still be missing from this node's configuration, because
+    /// configurations can differ temporarily. <see cref="TermGuard"/> decides whether to accept the message.</remarks>
     /// <exception cref="LostEntriesException">This node has lost entries that it acknowledged to the leader.</exception>
     /// <exception cref="RaftInvariantException">A safety rule is broken.</exception>
     public void Step(Message message)
@@ -101,8 +101,8 @@ public sealed partial class RaftNode
         StepInTerm(message);
     }
 
-    /// <summary>Appends commands to the log if this node is the leader. Either all commands are appended, or none. They are grouped into batches of at most
-    /// <see cref="EntryBatch.SealBytes"/>. The payloads are copied.</summary>
+    /// <summary>Appends commands to the log if this node is the leader. Either all commands are appended, or none. The commands are grouped into batches of at
+    /// most <see cref="EntryBatch.SealBytes"/>. The payloads are copied.</summary>
     /// <param name="origins">The origin to record for each command, or empty.</param>
     /// <exception cref="ArgumentException">There is no command, or one is too large for a batch.</exception>
     public ProposeResult Propose(ReadOnlySpan<ReadOnlyMemory<byte>> commands, ReadOnlySpan<EntryOrigin> origins = default)
@@ -127,10 +127,10 @@ public sealed partial class RaftNode
         return _role.Propose(commands, origins, lengthBytes);
     }
 
-    /// <summary>Changes the members, if this node leads. A change of voters uses a joint configuration. Once that configuration is committed, the leader
+    /// <summary>Changes the members, if this node leads. A change of voters uses a joint configuration. Once the joint configuration is committed, the leader
     /// automatically appends the final configuration (thesis §4.3).</summary>
-    /// <returns>Whether the change started. An appended change is complete once its entry is committed and no joint configuration is active. Until then, a new
-    /// leader may undo the change.</returns>
+    /// <returns>Whether the change started. An appended change is complete once its entry is committed and no joint configuration is active. A new leader may
+    /// undo a change that is not complete.</returns>
     public MembershipResult ChangeMembership(MembershipChange change) => _role.ChangeMembership(change);
 
     /// <summary>Transfers leadership to another voter (thesis §3.10). Proposals are refused during the transfer. If no other node becomes leader within the
@@ -163,7 +163,7 @@ public sealed partial class RaftNode
 
     /// <summary>Returns the next committed batch after the given entry, or null. The batch may not be durable on this node yet. Committed batches are not part
     /// of a <see cref="Ready"/>, so that the caller can apply them at its own pace.</summary>
-    /// <param name="afterIndex">The last index of the previous batch. Must be at least the applied index.</param>
+    /// <param name="afterIndex">The last index of the previous batch, which must not be below the applied index.</param>
     public EntryBatch? NextToApply(long afterIndex) => _state.NextToApply(afterIndex);
 
     /// <summary>Call this once the batches up to the given index are applied and visible to readers.</summary>
@@ -172,7 +172,7 @@ public sealed partial class RaftNode
 
     /// <summary>Call this once the disk has made the given persist request durable. Requests finish in order, so a token also covers all earlier
     /// requests.</summary>
-    /// <exception cref="RaftInvariantException">No such request was made.</exception>
+    /// <exception cref="RaftInvariantException">The token does not belong to any persist request.</exception>
     public void Persisted(PersistToken token)
     {
         _state.Persisted(token);
@@ -183,17 +183,18 @@ public sealed partial class RaftNode
     /// capacity lets other nodes campaign first.</summary>
     public Capacity Capacity { get => _state.Capacity; set => _state.Capacity = value; }
 
-    /// <summary>Whether this node measures round trips to the other voters. Enable it once every member supports <see cref="RoundTripProbe"/>. While it is off,
-    /// leadership is not transferred for latency or priority.</summary>
+    /// <summary>Whether this node measures round trips to the other voters. Enable the measurements once every member supports <see cref="RoundTripProbe"/>.
+    /// Without the measurements, latency and leader priority never trigger a leadership transfer.</summary>
     public bool MeasuresRoundTrips { get => _state.RoundTrips.IsEnabled; set => _state.RoundTrips.IsEnabled = value; }
 
-    /// <summary>Call this when the process is about to stop. This node then reports itself as unhealthy, so transfers prefer other voters.</summary>
+    /// <summary>Call this when the process is about to stop. A stopping node reports itself as unhealthy, so leadership transfers prefer other
+    /// voters.</summary>
     public void Drain() => _state.IsDraining = true;
 
-    /// <summary>Why this node last stopped leading. The value has no meaning while it leads.</summary>
+    /// <summary>Why this node last stopped leading. The value has no meaning while this node is the leader.</summary>
     public StepDownReason StepDownReason => _state.StepDownReason;
 
-    /// <summary>False if too few voters have log space. In that case, proposals to this leader might never commit.</summary>
+    /// <summary>False if too few voters have log space. Without log space on a majority, this leader's proposals might never commit.</summary>
     public bool HasCapacityOnMajority => _role is not Leader leader || leader.HasCapacityOnMajority;
 
     /// <summary>Call this when the connection to a peer is lost or reestablished. Messages in flight are lost, so the peer is probed again.</summary>
@@ -245,8 +246,8 @@ public sealed partial class RaftNode
     /// <summary>Delivers the result of one of the <see cref="Ready.LogFetchRequests"/>.</summary>
     public void LogFetched(LogFetchResponse fetched) => (_role as Leader)?.LogFetched(fetched);
 
-    /// <summary>Call this when a snapshot transfer to the peer has ended: the peer acknowledged the whole file, or the sender gave up. The leader then probes
-    /// the peer at once, instead of waiting for the next heartbeat response.</summary>
+    /// <summary>Call this when a snapshot transfer to the peer has ended: the peer acknowledged the whole file, or the sender gave up. After a transfer, the
+    /// leader probes the peer at once, instead of waiting for the next heartbeat response.</summary>
     public void SnapshotSendingEnded(NodeId peer)
     {
         if (peer != Id)
@@ -256,8 +257,8 @@ public sealed partial class RaftNode
     }
 
     /// <summary>Replaces the log with a received snapshot. Call this once every chunk has arrived and the file is verified and durable.</summary>
-    /// <returns>False if this node has already committed everything in the snapshot. In that case nothing changes, and the caller deletes the file. If true,
-    /// the caller must switch to the snapshot's state now, before it applies anything else.</returns>
+    /// <returns>False if this node has already committed everything in the snapshot. If the result is false, nothing has changed, and the caller deletes the
+    /// file. If the result is true, the caller must switch to the snapshot's state now, before it applies anything else.</returns>
     public bool InstallSnapshot(SnapshotMetadata snapshot)
     {
         if (snapshot.LastIncluded.Index <= CommitIndex)
@@ -323,7 +324,7 @@ public sealed partial class RaftNode
     }
 
     // Figure 2, rules for all servers: a higher term makes every node a follower. The election timer is not reset; otherwise a candidate that cannot win would
-    // delay other campaigns. Only a leader resets the timer, which does not run while it leads.
+    // delay other campaigns. Only a leader that steps down resets its election timer, because the timer was not running.
     private void EnterTerm(long term)
     {
         if (_role.Kind == RaftRole.Leader)

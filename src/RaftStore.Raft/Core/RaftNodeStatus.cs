@@ -23,8 +23,8 @@ public sealed partial class RaftNode
     /// <summary>True if a message from <see cref="Leader"/> arrived within the minimum election timeout, or if this node leads and has a quorum.</summary>
     public bool IsInContactWithLeader => _role.IsInContactWithLeader;
 
-    /// <summary>True for a minimum election timeout after a failover or a leadership transfer began. A leader is then expected at any moment. False if the
-    /// leader was lost by a timeout.</summary>
+    /// <summary>True if a new leader is expected at any moment, because a failover or a leadership transfer began less than the minimum election timeout ago.
+    /// The value stays false if the old leader merely timed out.</summary>
     public bool ExpectsLeader => _state.NowMs < _successorDueMs;
 
     /// <summary>True if this node leads and has applied its term's no-op.</summary>
@@ -48,7 +48,8 @@ public sealed partial class RaftNode
     /// <summary>The last leadership transfer that this node started; null if there was none.</summary>
     public TransferAttempt? LastTransfer => _state.LastTransfer;
 
-    /// <summary>This voter's shortest round trip to a quorum in the last seconds, in milliseconds, rounded down to a tick; -1 if unknown.</summary>
+    /// <summary>This voter's shortest round trip to a quorum during the last few seconds; -1 if unknown. The value is in milliseconds, rounded down to a whole
+    /// tick.</summary>
     public long QuorumRoundTripMs => _state.RoundTrips.AtLeastMs;
 
     /// <summary>The last entry known to be committed.</summary>
@@ -76,7 +77,7 @@ public sealed partial class RaftNode
     public long LogMemoryBytes => _state.Log.UnappliedBytes + _state.Log.AppliedBytes;
 
     /// <summary>How many messages were dropped as invalid: wrong recipient, not a member, misaligned batches, numbers out of range, or a second leader in one
-    /// term. Stale messages do not count.</summary>
+    /// term. The count excludes stale messages.</summary>
     public long DroppedMessages => _state.DroppedMessages;
 
     /// <summary>The in-memory log, exposed so that simulations can check invariants between steps.</summary>

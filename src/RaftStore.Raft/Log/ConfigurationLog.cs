@@ -9,8 +9,8 @@ internal sealed class ConfigurationLog
 {
     private readonly List<(long Index, Configuration Configuration)> _entries = [];
 
-    // A joining node starts with the current members and then replays older configurations. Keep the initial configuration, so that the node still knows those
-    // members.
+    // A joining node starts with the current members and then replays older configurations. Keep the initial configuration, so that the node still recognizes
+    // the current members during the replay.
     private readonly Configuration _first;
 
     /// <summary>Starts with the configuration that is active after entry <paramref name="index"/>.</summary>

@@ -9,7 +9,7 @@ public static class Crc32C
     /// <summary>The checksum of <paramref name="data"/>.</summary>
     public static uint Compute(ReadOnlySpan<byte> data) => Append(0, data);
 
-    /// <summary>Continues from <paramref name="crc"/>, the checksum of the bytes before <paramref name="data"/>.</summary>
+    /// <summary>Extends a checksum with more data; <paramref name="crc"/> is the checksum of all bytes that precede <paramref name="data"/>.</summary>
     public static uint Append(uint crc, ReadOnlySpan<byte> data)
     {
         uint state = ~crc;

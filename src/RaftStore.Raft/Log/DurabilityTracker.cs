@@ -1,7 +1,7 @@
 namespace RaftStore.Raft.Log;
 
 /// <summary>Tracks which part of the log is on disk. The disk reports which request it has finished. Entries may be truncated and replaced while a request is
-/// in progress. That request wrote the old entries, so it must not mark their replacements as durable (an ABA problem).</summary>
+/// in progress. A request that wrote the old entries must not mark their replacements as durable (an ABA problem).</summary>
 /// <remarks>Invariants: <see cref="DurableIndex"/> decreases only in <see cref="Truncated"/>. An outstanding request does not cover entries that were truncated
 /// after the request was made.</remarks>
 internal sealed class DurabilityTracker(long durableIndex)
@@ -40,8 +40,8 @@ internal sealed class DurabilityTracker(long durableIndex)
         return token;
     }
 
-    /// <summary>Records that a request and all earlier requests are durable. Completing a token again changes nothing.</summary>
-    /// <exception cref="RaftInvariantException">No such request was ever made.</exception>
+    /// <summary>Records that a request and all earlier requests are durable. Reporting the same token twice has no effect.</summary>
+    /// <exception cref="RaftInvariantException">The token does not belong to any request.</exception>
     public void Persisted(PersistToken token, long nowMs)
     {
         Invariant.Check(token.Value <= _lastToken, $"the disk completed request {token.Value}, but the last one made is {_lastToken}");
@@ -57,7 +57,8 @@ internal sealed class DurabilityTracker(long durableIndex)
         _lastCompleted = Math.Max(_lastCompleted, token.Value);
     }
 
-    /// <summary>Records that entries from <paramref name="index"/> onwards were truncated. Pending writes of those entries no longer count.</summary>
+    /// <summary>Records that entries from <paramref name="index"/> onwards were truncated. Pending writes of the truncated entries no longer advance the
+    /// durable index.</summary>
     public void Truncated(long index)
     {
         DurableIndex = Math.Min(DurableIndex, index - 1);

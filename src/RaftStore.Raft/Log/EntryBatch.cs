@@ -12,16 +12,17 @@ public enum EntryKind : byte
     /// <summary>A command for the state machine.</summary>
     Command = 1,
 
-    /// <summary>A configuration of the cluster (thesis §4.1), encoded by <see cref="ConfigurationCodec"/>. It is the only entry in its batch.</summary>
+    /// <summary>A configuration of the cluster (thesis §4.1), encoded by <see cref="ConfigurationCodec"/>. A configuration is the only entry in its
+    /// batch.</summary>
     Configuration = 2,
 }
 
 /// <summary>Identifies a forwarded command, so that the member that forwarded it can recognize it in the log.</summary>
 /// <param name="Node">The member that forwarded the command; none if the entry records no origin.</param>
-/// <param name="Id">That member's id for the command.</param>
+/// <param name="Id">The id that the forwarding member assigned to the command.</param>
 public readonly record struct EntryOrigin(NodeId Node, ulong Id)
 {
-    /// <summary>The bytes that an origin adds to its entry.</summary>
+    /// <summary>The length of an encoded origin, in bytes.</summary>
     public const int LengthBytes = sizeof(uint) + sizeof(ulong);
 }
 
@@ -57,7 +58,7 @@ public readonly ref struct Entry(EntryId id, EntryKind kind, ReadOnlySpan<byte> 
 /// 32  i64  cluster time in milliseconds, at least 0
 /// 40  the entries, each:  u32 payload length | u8 kind | payload
 /// </code>
-/// Kind 3 is a command with an <see cref="EntryOrigin"/>. Its payload is: u32 node id, at least 1 | u64 id | the command.
+/// Kind 3 is a command with an <see cref="EntryOrigin"/>. The payload of kind 3 is: u32 node id, at least 1 | u64 id | the command.
 /// </remarks>
 public sealed class EntryBatch
 {
@@ -77,7 +78,8 @@ public sealed class EntryBatch
 
     private const ushort Format = 1;
 
-    /// <summary>Used only in the encoding. Such an entry is decoded as an <see cref="EntryKind.Command"/>.</summary>
+    /// <summary>The kind of a command with an origin, used only in the encoding. An entry of this kind is decoded as an
+    /// <see cref="EntryKind.Command"/>.</summary>
     private const EntryKind CommandWithOrigin = (EntryKind)3;
 
     private EntryBatch(ReadOnlyMemory<byte> bytes)
@@ -175,7 +177,7 @@ public sealed class EntryBatch
         return new EntryBatch(bytes);
     }
 
-    /// <summary>The bytes that the origin at a position adds to its entry; 0 if there is none.</summary>
+    /// <summary>The encoded length of the origin at the given position; 0 if that entry has no origin.</summary>
     internal static int OriginBytes(ReadOnlySpan<EntryOrigin> origins, int position)
         => origins.IsEmpty || origins[position].Node.IsNone ? 0 : EntryOrigin.LengthBytes;
 
@@ -288,7 +290,7 @@ public sealed class EntryBatch
         _ => $"has kind {(byte)kind}, which this version does not know",
     };
 
-    /// <summary>A cursor over a batch's entries. It can be stored and resumed later.</summary>
+    /// <summary>A cursor over a batch's entries. The caller can store the cursor and continue later.</summary>
     public struct Enumerator
     {
         private readonly EntryBatch _batch;

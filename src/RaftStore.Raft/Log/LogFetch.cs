@@ -1,9 +1,9 @@
 namespace RaftStore.Raft.Log;
 
-/// <summary>A request to read entries from the log on disk. It is made when a follower needs entries that are no longer in memory.</summary>
+/// <summary>A request to read entries from the log on disk. The leader makes this request when a follower needs entries that are no longer in memory.</summary>
 /// <param name="Follower">The follower that needs the entries.</param>
 /// <param name="Term">The term in which this node leads.</param>
-/// <param name="NotAfter">An upper bound on index and term. Reading starts after the last entry within this bound.</param>
+/// <param name="NotAfter">Where to start reading. Reading starts after the last entry whose index and term do not exceed those given here.</param>
 /// <param name="UpTo">Reading stops after the batch that contains this index. The index must already be applied.</param>
 /// <param name="MaxBytes">Maximum bytes of entries; a larger batch is returned alone.</param>
 public readonly record struct LogFetchRequest(NodeId Follower, long Term, EntryId NotAfter, long UpTo, int MaxBytes);

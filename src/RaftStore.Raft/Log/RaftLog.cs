@@ -1,14 +1,14 @@
 namespace RaftStore.Raft.Log;
 
-/// <summary>The in-memory part of the log. It holds all entries that are not yet applied or not yet durable, plus a window of older batches for lagging
+/// <summary>The in-memory part of the log. Memory holds all entries that are not yet applied or not yet durable, plus a window of older batches for lagging
 /// followers. Entries are stored in sealed batches.</summary>
 /// <remarks> Invariants: the batches are contiguous from <see cref="Base"/> onwards, their terms and cluster times never decrease, <see cref="Base"/> ≤ applied
 /// ≤ last, and applied is the end of a batch. An applied batch is never truncated. A batch is evicted only once it is applied and durable.
 /// </remarks>
 internal sealed class RaftLog
 {
-    /// <summary>Entries that every follower already has are kept in case the leader changes. They may use 1/32 of the catch-up window, which is the memory
-    /// reserved for lagging followers.</summary>
+    /// <summary>Entries that every follower already has are kept in case the leader changes. These fully replicated entries may use 1/32 of the catch-up
+    /// window, which is the memory reserved for lagging followers.</summary>
     private const int ReplicatedDivisor = 32;
 
     private readonly long _catchUpBytes;
@@ -18,7 +18,7 @@ internal sealed class RaftLog
     private int _head;
     private long _appliedBytes;
 
-    /// <summary>Creates an empty log after <paramref name="start"/>. All entries up to that point are applied.</summary>
+    /// <summary>Creates an empty log after <paramref name="start"/>. All entries up to <paramref name="start"/> count as applied.</summary>
     public RaftLog(EntryId start, long clusterTimeMs, long catchUpBytes)
     {
         Base = start;
@@ -27,7 +27,7 @@ internal sealed class RaftLog
         _catchUpBytes = catchUpBytes;
     }
 
-    /// <summary>The entry just before the first one in memory. This entry is applied and therefore committed, so every later leader has it.</summary>
+    /// <summary>The entry just before the first one in memory. The base entry is applied and therefore committed, so every later leader has it.</summary>
     public EntryId Base { get; private set; }
 
     /// <summary>The cluster time of the batch whose last entry is <see cref="Base"/>, in milliseconds.</summary>
@@ -97,7 +97,8 @@ internal sealed class RaftLog
     /// <summary>True if this log holds the given entry as the end of a batch, or as <see cref="Base"/>.</summary>
     public bool HoldsBoundary(EntryId entry) => entry.Index >= Base.Index && LastBoundary(entry.Index, entry.Term) == entry;
 
-    /// <summary>Finds the last batch that ends at or below the given index and term. Returns its last entry; null if no longer in memory.</summary>
+    /// <summary>Finds the last batch that ends at or below the given index and term. Returns the batch's last entry, or null if the batch is no longer in
+    /// memory.</summary>
     public EntryId? LastBoundary(long index, long term)
     {
         // Indexes and terms never decrease along the log, so the matching batches form a prefix.
@@ -177,8 +178,8 @@ internal sealed class RaftLog
 
     /// <summary>Evicts the oldest applied batches beyond the catch-up window. Only durable batches are evicted, so they can be reread from disk.</summary>
     /// <param name="durableIndex">The last entry in the log on disk.</param>
-    /// <param name="replicatedIndex">Every follower has the entries up to this index. Such entries are evicted early, because batches that survive
-    /// young-generation garbage collections grow the heap by several times their size.</param>
+    /// <param name="replicatedIndex">Every follower has the entries up to this index. Fully replicated entries are evicted early to keep the heap small.
+    /// Batches that survive young-generation garbage collections grow the heap by several times their size.</param>
     public void Evict(long durableIndex, long replicatedIndex = 0)
     {
         long last = Math.Min(AppliedIndex, durableIndex);

@@ -24,7 +24,7 @@ public sealed class Configuration
     /// <param name="voters">The voters of this configuration.</param>
     /// <param name="outgoing">In a joint configuration: all old voters, including those that stay. Otherwise empty.</param>
     /// <param name="learners">The members that receive the log but do not vote.</param>
-    /// <param name="nextId">The id for the next member. If necessary, it is raised to the highest id in use plus one.</param>
+    /// <param name="nextId">The id for the next member. If this id is too low, the highest id in use plus one is used instead.</param>
     /// <exception cref="ArgumentException">There is no voter, an id is 0, two different members have the same id, or a name occurs twice.</exception>
     public Configuration(IReadOnlyCollection<Member> voters, IReadOnlyCollection<Member> outgoing, IReadOnlyCollection<Member> learners, NodeId nextId)
     {
@@ -57,7 +57,7 @@ public sealed class Configuration
     /// <summary>Members without a vote, in order of their ids.</summary>
     public ImmutableArray<Member> Learners { get; }
 
-    /// <summary>The id for the next member to be added. It never decreases, so no id is reused.</summary>
+    /// <summary>The id for the next member to be added. The next id never decreases, so no id is reused.</summary>
     public NodeId NextId { get; }
 
     /// <summary>True during a change of voters, when decisions need two majorities.</summary>
@@ -81,7 +81,7 @@ public sealed class Configuration
     /// <summary>True if <paramref name="id"/> is the only voter.</summary>
     public bool IsSoleVoter(NodeId id) => AllVoterIds.Length == 1 && AllVoterIds[0] == id;
 
-    /// <summary>True if <paramref name="id"/> belonged to a member that has left. The id is never reused.</summary>
+    /// <summary>True if <paramref name="id"/> belonged to a member that has left. A removed member's id is never reused.</summary>
     public bool WasRemoved(NodeId id) => !id.IsNone && id < NextId && !IsMember(id);
 
     /// <summary>The member with that id, or null.</summary>
@@ -94,15 +94,15 @@ public sealed class Configuration
     /// <summary>This configuration without the given learner.</summary>
     internal Configuration WithoutLearner(NodeId id) => new(Voters, Outgoing(), [.. Learners.Where(learner => learner.Id != id)], NextId);
 
-    /// <summary>This configuration with new names and addresses for every member; ids and voting status are unchanged.</summary>
+    /// <summary>Returns a copy of this configuration with updated member details, such as names and addresses; ids and voting status are unchanged.</summary>
     public Configuration Map(Func<Member, Member> describe)
         => new([.. Voters.Select(describe)], [.. Outgoing().Select(describe)], [.. Learners.Select(describe)], NextId);
 
     /// <summary>This configuration with one member updated.</summary>
     internal Configuration With(Member member) => Map(old => old.Id == member.Id ? member : old);
 
-    /// <summary>Starts a change of voters (thesis §4.3, C_old,new). From then on, decisions need both majorities. Voters that are not in
-    /// <paramref name="voters"/> keep their vote in the old majority until <see cref="Leave"/>.</summary>
+    /// <summary>Starts a change of voters (thesis §4.3, C_old,new). During the change, decisions need a majority of the old voters and a majority of the new
+    /// voters. An old voter that is missing from <paramref name="voters"/> still counts toward the old majority until <see cref="Leave"/> is called.</summary>
     internal Configuration Enter(IReadOnlyCollection<NodeId> voters)
     {
         Invariant.Check(!IsJoint, $"a change to {voters.Count} voters cannot begin during another change");
@@ -113,8 +113,8 @@ public sealed class Configuration
             NextId);
     }
 
-    /// <summary>Ends the change (thesis §4.3, C_new). From then on, decisions need only the new majority. Old voters that are not among the new voters are
-    /// removed.</summary>
+    /// <summary>Ends the change (thesis §4.3, C_new). After the change, decisions need only a majority of the new voters. Old voters that are not among the new
+    /// voters are removed.</summary>
     internal Configuration Leave()
     {
         Invariant.Check(IsJoint, $"a change of {VoterIds.Length} voters cannot end, because none began");

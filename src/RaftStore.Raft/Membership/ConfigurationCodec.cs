@@ -24,7 +24,7 @@ namespace RaftStore.Raft.Membership;
 /// </remarks>
 public static class ConfigurationCodec
 {
-    /// <summary>Maximum number of members. It bounds the work of decoding untrusted bytes.</summary>
+    /// <summary>Maximum number of members. The limit bounds the work of decoding untrusted bytes.</summary>
     public const int MaxMembers = 1024;
 
     /// <summary>Maximum length of a name or an address, in characters.</summary>

@@ -1,20 +1,20 @@
 namespace RaftStore.Raft.Membership;
 
 /// <summary>A member of the replicated configuration.</summary>
-/// <param name="Id">Unique over the life of the cluster.</param>
-/// <param name="Name">Unique in one configuration, except that a learner may have the name of the member it replaces.</param>
-/// <param name="PeerAddress">host:port where peers reach it.</param>
-/// <param name="ClientAddress">URL where clients reach it; empty if not known yet.</param>
+/// <param name="Id">The member's id, which is unique over the life of the cluster.</param>
+/// <param name="Name">The member's name. Names are unique within a configuration, except that a learner may have the name of the member it replaces.</param>
+/// <param name="PeerAddress">The address at which peers reach the member, as host:port.</param>
+/// <param name="ClientAddress">The URL at which clients reach the member; empty if not known yet.</param>
 public sealed record Member(NodeId Id, string Name, string PeerAddress, string ClientAddress)
 {
-    /// <summary>The random id of this member's data directory; 0 until a directory claims the member id. Only one directory may claim it, because any other
-    /// would lack the entries that the member has acknowledged.</summary>
+    /// <summary>The random id of this member's data directory; 0 until a directory claims the member id. Only one directory may claim a member id, because any
+    /// other directory would lack the entries that the member has acknowledged.</summary>
     public ulong Instance { get; init; }
 
     /// <summary>If true, the leader promotes this learner to a voter once it has caught up. Ignored for voters.</summary>
     public bool AutoPromote { get; init; }
 
-    /// <summary>For a learner: the voter that it replaces. That voter leaves in the same change that promotes the learner.</summary>
+    /// <summary>For a learner: the voter that it replaces. The replaced voter leaves in the same change that promotes the learner.</summary>
     public NodeId Replaces { get; init; }
 
     /// <summary>The failure domain that the member runs in (<c>--zone</c>); empty if it has none.</summary>

@@ -7,13 +7,13 @@ public abstract record MembershipChange
     public virtual bool HasPlacement => false;
 }
 
-/// <summary>Adds a member without a vote. It gets an id that was never used.</summary>
-/// <param name="Name">The learner's name. It must be unique, but may equal the name of the voter in <paramref name="Replaces"/>.</param>
-/// <param name="PeerAddress">host:port where peers reach it.</param>
-/// <param name="ClientAddress">URL where clients reach it; empty if not known.</param>
+/// <summary>Adds a member without a vote. The new member gets an id that was never used.</summary>
+/// <param name="Name">The learner's name. The name must be unique, but may equal the name of the voter in <paramref name="Replaces"/>.</param>
+/// <param name="PeerAddress">The address at which peers reach the learner, as host:port.</param>
+/// <param name="ClientAddress">The URL at which clients reach the learner; empty if not known.</param>
 /// <param name="AutoPromote">If true, the leader promotes the learner once it has caught up.</param>
 /// <param name="Replaces">The voter to remove when this learner is promoted, if any.</param>
-/// <param name="Instance">The data directory that claims the learner's id; 0 if the id is unclaimed.</param>
+/// <param name="Instance">The instance id of the learner's data directory; 0 if no directory has claimed the learner's id yet.</param>
 public sealed record LearnerAddition(string Name, string PeerAddress, string ClientAddress, bool AutoPromote, NodeId Replaces, ulong Instance)
     : MembershipChange
 {
@@ -23,7 +23,7 @@ public sealed record LearnerAddition(string Name, string PeerAddress, string Cli
     /// <inheritdoc cref="Member.LeaderPriority"/>
     public int LeaderPriority { get; init; }
 
-    /// <summary>True to add a read replica. <see cref="AutoPromote"/> is then ignored, and the new member may not replace a voter.</summary>
+    /// <summary>True to add a read replica. A read replica ignores <see cref="AutoPromote"/>, and may not replace a voter.</summary>
     public bool IsReadReplica { get; init; }
 
     /// <inheritdoc/>
@@ -33,7 +33,7 @@ public sealed record LearnerAddition(string Name, string PeerAddress, string Cli
 /// <summary>Promotes a learner to a voter. The request is refused until the learner has caught up.</summary>
 public sealed record LearnerPromotion(NodeId Id) : MembershipChange;
 
-/// <summary>Removes a member. Its id is never reused.</summary>
+/// <summary>Removes a member. The removed member's id is never reused.</summary>
 /// <param name="Force">Removes the member even if too few of the remaining voters are responding to form a quorum.</param>
 public sealed record MemberRemoval(NodeId Id, bool Force) : MembershipChange;
 

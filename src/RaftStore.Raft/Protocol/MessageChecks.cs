@@ -6,7 +6,7 @@ namespace RaftStore.Raft.Protocol;
 /// result, the core never computes with numbers that could overflow.</summary>
 internal static class MessageChecks
 {
-    /// <summary>Terms, indexes and times above this are invalid. Any two valid numbers can be added without overflow.</summary>
+    /// <summary>Terms, indexes and times above this are invalid. The limit ensures that adding two valid numbers cannot overflow.</summary>
     private const long Highest = 1L << 60;
 
     /// <summary>True if the message is well-formed, regardless of this node's state.</summary>
@@ -28,7 +28,7 @@ internal static class MessageChecks
         _ => false,
     };
 
-    // Term 0 comes from a node that has never seen an election. It can only send pre-vote rejections, and round-trip probes and responses.
+    // Term 0 comes from a node that has never seen an election. A node in term 0 can send only pre-vote rejections, round-trip probes and round-trip responses.
     private static bool IsTerm(Message message)
         => message.Term <= Highest && message.Term >= (message is PreVoteResponse or RoundTripProbe or RoundTripResponse ? 0 : 1);
 

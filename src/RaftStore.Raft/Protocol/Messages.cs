@@ -19,8 +19,8 @@ public sealed record PreVoteRequest(NodeId From, NodeId To, long Term, EntryId L
 public sealed record PreVoteResponse(NodeId From, NodeId To, long Term, bool VoteGranted) : Message(From, To, Term);
 
 /// <summary>RequestVote of Figure 2.</summary>
-/// <param name="IsTransfer">True if the leader asked for this election (thesis §3.10). Voters then respond even if they are in contact with that
-/// leader.</param>
+/// <param name="IsTransfer">True if the leader asked for this election (thesis §3.10). During a leadership transfer, voters respond even if they are in contact
+/// with the current leader.</param>
 public sealed record VoteRequest(NodeId From, NodeId To, long Term, EntryId LastLog, bool IsTransfer = false) : Message(From, To, Term);
 
 /// <summary>The response to <see cref="VoteRequest"/>; sent only once the vote is durable.</summary>
@@ -36,8 +36,8 @@ public sealed record AppendEntries(NodeId From, NodeId To, long Term, EntryId Pr
 /// <summary>The response to <see cref="AppendEntries"/>; a success response is sent only once the acknowledged entries are durable.</summary>
 /// <param name="Success">True if the follower has the entry at <paramref name="PrevLogIndex"/>, and the request's entries are durable.</param>
 /// <param name="PrevLogIndex">The index of the request's PrevLog, which identifies the request.</param>
-/// <param name="MatchIndex">On success, the last entry in the request, or the request's PrevLog if it had no entries. Later entries are never acknowledged,
-/// because the request may be stale.</param>
+/// <param name="MatchIndex">On success, the last entry in the request, or the request's PrevLog if it had no entries. Entries beyond those in the request are
+/// never acknowledged, because the request may be stale.</param>
 /// <param name="Hint">On rejection, the follower's last entry that may match the leader's log. No later entry matches. The hint's term lets the leader skip a
 /// whole term per round trip (thesis §3.5, the optimisation that backtracks by terms).</param>
 public sealed record AppendEntriesResponse(NodeId From, NodeId To, long Term, bool Success, long PrevLogIndex, long MatchIndex, EntryId Hint)
@@ -50,7 +50,7 @@ public sealed record AppendEntriesResponse(NodeId From, NodeId To, long Term, bo
 /// <param name="EchoedStampMs">The timestamp from the receiver's last heartbeat response, on the receiver's monotonic clock; -1 for none.</param>
 /// <param name="QuorumAgeMs">How long ago the leader last had contact with a quorum, measured when the heartbeat was sent.</param>
 /// <param name="CommitAtEcho">The leader's commit index, not capped at the receiver's match index. The receiver commits up to this index, or up to the last
-/// entry known to match the leader's log if that is lower. Once the receiver has applied this index, its staleness is at most now −
+/// entry known to match the leader's log if that is lower. Once the receiver has applied this index, the maximum age of its state is: the current time −
 /// <paramref name="EchoedStampMs"/> + <paramref name="QuorumAgeMs"/>.</param>
 public sealed record Heartbeat(NodeId From, NodeId To, long Term, long LeaderCommit, long ReadRound, long EchoedStampMs, long QuorumAgeMs, long CommitAtEcho)
     : Message(From, To, Term)
@@ -64,7 +64,7 @@ public sealed record Heartbeat(NodeId From, NodeId To, long Term, long LeaderCom
 /// <param name="ReadRound">The round of the acknowledged heartbeat.</param>
 /// <param name="StampMs">The sender's monotonic time when it responded; the leader only echoes this value.</param>
 /// <param name="AppliedIndex">The sender's applied index. The leader shows this index in its status, and uses it to detect that the follower no longer needs a
-/// snapshot. The leader does not use it to advance the commit index.</param>
+/// snapshot. The leader does not use a follower's applied index to advance the commit index.</param>
 public sealed record HeartbeatResponse(NodeId From, NodeId To, long Term, long ReadRound, long StampMs, long AppliedIndex) : Message(From, To, Term)
 {
     /// <summary>Whether the sender has log space and memory left.</summary>
@@ -74,7 +74,7 @@ public sealed record HeartbeatResponse(NodeId From, NodeId To, long Term, long R
     public bool MayLead { get; init; } = true;
 }
 
-/// <summary>Asks a follower to campaign at once (thesis §3.10). The leader normally sends it once the follower has the whole log.</summary>
+/// <summary>Asks a follower to campaign at once (thesis §3.10). The leader normally sends this message once the follower has the whole log.</summary>
 public sealed record TimeoutNow(NodeId From, NodeId To, long Term) : Message(From, To, Term);
 
 /// <summary>Measures the round trip between two voters, in any role.</summary>
@@ -86,12 +86,12 @@ public sealed record RoundTripProbe(NodeId From, NodeId To, long Term, long Stam
 public sealed record RoundTripResponse(NodeId From, NodeId To, long Term, long StampMs, VoterHealthReport Report) : Message(From, To, Term);
 
 /// <summary>A voter's health and latency, which the leader uses to choose a successor. Times are in milliseconds.</summary>
-/// <param name="IsHealthy">False if the voter is stopping, or recently had a slow disk or could not reach a quorum. If true, <paramref name="RoundTripMs"/> is
-/// known.</param>
+/// <param name="IsHealthy">False if the voter is stopping, recently had a slow disk, or recently could not reach a quorum. If true,
+/// <paramref name="RoundTripMs"/> is known.</param>
 /// <param name="RoundTripMs">An upper bound on the voter's round trip to its nearest quorum; -1 if unknown.</param>
 /// <param name="BaselineMs">The voter's lowest round trip so far; -1 if unknown.</param>
 /// <param name="ReachedVoters">How many other voters respond to this voter's probes.</param>
-/// <param name="ReturnDelayMs">How long the voter must be healthy before it may take over because of its priority.</param>
+/// <param name="ReturnDelayMs">How long the voter must be healthy before its higher priority lets it take over leadership.</param>
 public readonly record struct VoterHealthReport(bool IsHealthy, long RoundTripMs, long BaselineMs, long ReachedVoters, long ReturnDelayMs);
 
 /// <summary>A follower asks the leader for a read index (thesis §6.4). One request serves any number of waiting reads.</summary>
@@ -103,8 +103,8 @@ public sealed record ReadIndexResponse(NodeId From, NodeId To, long Term, ReadId
 
 /// <summary>Describes a snapshot.</summary>
 /// <param name="LastIncluded">The snapshot's last entry, which is always the end of a batch.</param>
-/// <param name="ClusterTimeMs">The cluster time of that entry's batch.</param>
-/// <param name="Configuration">The configuration as of that entry.</param>
+/// <param name="ClusterTimeMs">The cluster time of the snapshot's last batch.</param>
+/// <param name="Configuration">The configuration as of the snapshot's last entry.</param>
 /// <param name="LengthBytes">The length of the snapshot file.</param>
 public sealed record SnapshotMetadata(EntryId LastIncluded, long ClusterTimeMs, Configuration Configuration, long LengthBytes);
 
@@ -117,7 +117,7 @@ public sealed record InstallSnapshot(NodeId From, NodeId To, long Term, Snapshot
 }
 
 /// <summary>The response to <see cref="InstallSnapshot"/>. The transfer is complete once the offset equals the file's length and <see cref="IsChecking"/> is
-/// false. The snapshot was then installed, or was not needed.</summary>
+/// false. A complete transfer means that the receiver installed the snapshot, or did not need it.</summary>
 /// <param name="LastIncluded">The snapshot that this response is about.</param>
 /// <param name="NextOffsetBytes">How many contiguous bytes of the file the receiver has. The sender continues at this offset, even after a lost
 /// connection.</param>

@@ -13,7 +13,7 @@ internal sealed class ReadIndexQueue(int maxReads)
     private readonly List<LeaderConfirmedRead> _waiting = [];
     private readonly Queue<(long Round, LeaderConfirmedRead Read)> _inRound = new();
 
-    /// <summary>The newest round; 0 before the first.</summary>
+    /// <summary>The number of the newest heartbeat round; 0 before the first round.</summary>
     public long Round { get; private set; }
 
     /// <summary>The number of waiting reads.</summary>
@@ -48,8 +48,8 @@ internal sealed class ReadIndexQueue(int maxReads)
         return position >= 0;
     }
 
-    /// <summary>Starts the next round, and assigns <paramref name="readIndex"/> (the current commit index) to the waiting reads. Pass null until an entry of
-    /// this term is committed, because the commit index may be out of date until then. If null is passed, the reads wait for a later round.</summary>
+    /// <summary>Starts the next round, and assigns <paramref name="readIndex"/> (the current commit index) to the waiting reads. The commit index may be out of
+    /// date until an entry of this term is committed, so pass null until then. If null is passed, the reads wait for a later round.</summary>
     public void StartRound(long? readIndex)
     {
         Round++;
@@ -66,7 +66,7 @@ internal sealed class ReadIndexQueue(int maxReads)
         _waiting.Clear();
     }
 
-    /// <summary>Removes one confirmed read. A majority must have responded to <paramref name="round"/>.</summary>
+    /// <summary>Removes one confirmed read. <paramref name="round"/> must be a heartbeat round that a majority has acknowledged.</summary>
     public bool TryTakeConfirmed(long round, out LeaderConfirmedRead read)
     {
         if (_inRound.TryPeek(out (long Round, LeaderConfirmedRead Read) first) && first.Round <= round)

@@ -4,8 +4,8 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Reads;
 
-/// <summary>The leader's heartbeat rounds. If a quorum acknowledges a round, this node was still the leader when the round began. This proof confirms reads
-/// (thesis §6.4), and gives the time of the last contact with a quorum.</summary>
+/// <summary>The leader's heartbeat rounds. If a quorum acknowledges a round, this node was still the leader when the round began. Acknowledged rounds confirm
+/// reads (thesis §6.4), and give the time of the last contact with a quorum.</summary>
 internal sealed class ReadIndexRounds
 {
     /// <summary>The number of rounds whose start times are kept. A response to an older round is too old to be useful.</summary>
@@ -39,8 +39,8 @@ internal sealed class ReadIndexRounds
     public bool TryAdd(NodeId from, ReadId id) => _reads.TryAdd(from, id);
 
     /// <summary>Confirms a follower's read without a heartbeat round, if the follower and this leader form a quorum, as in a cluster of three voters.</summary>
-    /// <remarks>The request proves that the follower was still in this term after the read began. A newer leader would have needed a vote from the follower or
-    /// from this leader. So this leader has every write that was acknowledged before the read.</remarks>
+    /// <remarks>The ReadIndex request proves that the follower was still in this term after the read began. No newer leader could have been elected without a
+    /// vote from the follower or from this leader. This leader therefore has every write that was acknowledged before the read.</remarks>
     public void ConfirmFollowerReads(bool hasCommittedInTerm)
     {
         while (hasCommittedInTerm && _reads.TryTakeWaiting(_isConfirmedByRequest, out LeaderConfirmedRead read))
@@ -50,7 +50,8 @@ internal sealed class ReadIndexRounds
     }
 
     /// <summary>Starts a round when heartbeats are due, whether or not a read is waiting.</summary>
-    /// <param name="isForReads">True if the round only confirms reads. Such a round skips read replicas, which are not part of any quorum.</param>
+    /// <param name="isForReads">True if the round only confirms reads. A round that only confirms reads skips read replicas, which are not part of any
+    /// quorum.</param>
     public void Broadcast(bool hasCommittedInTerm, bool isForReads = false)
     {
         _reads.StartRound(hasCommittedInTerm ? _state.CommitIndex : null);
@@ -147,7 +148,7 @@ internal sealed class ReadIndexRounds
     }
 
     /// <summary>The start time of the newest round that a quorum acknowledged, in monotonic milliseconds; -1 if there is none yet. This node was still the
-    /// leader at that time. The responses may have arrived much later.</summary>
+    /// leader when that round started. The round's acknowledgements may have arrived much later.</summary>
     public long QuorumContactMs() => _replicator.ReachedByMajority(_state.NowMs, static follower => follower.ProvenContactMs);
 
     private long ConfirmedRound() => _replicator.ReachedByMajority(_reads.Round, static follower => follower.AcknowledgedRound);
@@ -155,7 +156,7 @@ internal sealed class ReadIndexRounds
     private void SendHeartbeat(Progress follower, bool hasCommittedInTerm)
     {
         // Before an entry of this term is committed, the commit index may not cover entries that an earlier leader acknowledged. A follower must not compute
-        // its staleness from such an index, so the heartbeat omits the follower's timestamp.
+        // its staleness from an outdated commit index, so the heartbeat omits the follower's timestamp.
         long contactMs = QuorumContactMs();
         bool isBound = hasCommittedInTerm && contactMs >= 0;
         follower.SentCommitIndex = _state.CommitIndex;

@@ -3,8 +3,8 @@ namespace RaftStore.Raft.Replication;
 /// <summary>The AppendEntries messages that one follower has not acknowledged, oldest first. The window holds at most
 /// <see cref="RaftOptions.MaxInflightBytes"/> bytes, except for a single larger batch. At most <see cref="RaftOptions.MaxInflightMessages"/> messages may be in
 /// transit.</summary>
-/// <remarks>A follower whose disk hangs acknowledges nothing, but it still applies committed entries and reports its applied index. The follower gets new
-/// entries until the byte limit is reached.</remarks>
+/// <remarks>A follower whose disk hangs acknowledges nothing, but it still applies committed entries and reports its applied index. The leader keeps sending
+/// new entries to that follower until the window's byte limit is reached.</remarks>
 internal sealed class InflightWindow(RaftOptions options)
 {
     private readonly Queue<(long LastIndex, long Bytes)> _unacknowledged = new();
@@ -19,7 +19,8 @@ internal sealed class InflightWindow(RaftOptions options)
     /// <summary>The number of messages that may not have reached the follower yet.</summary>
     public int InTransit => _inTransit.Count;
 
-    /// <summary>The maximum size of the next message in bytes; 0 or less if none may be sent. An empty window allows any size.</summary>
+    /// <summary>The maximum size of the next message in bytes; 0 or less if none may be sent. If the window is empty, one message of any size may be
+    /// sent.</summary>
     public long BytesFree => InTransit >= options.MaxInflightMessages ? 0 : options.MaxInflightBytes - Bytes;
 
     /// <summary>Records that a message with entries up to <paramref name="lastIndex"/> is sent.</summary>

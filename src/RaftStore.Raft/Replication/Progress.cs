@@ -7,15 +7,15 @@ namespace RaftStore.Raft.Replication;
 /// <item>Probe → Replicate: the follower accepted a probe, so its log matches up to there.</item>
 /// <item>Replicate → Probe: the follower refused a request, or the connection broke.</item>
 /// <item>Probe or Replicate → Snapshot: the follower needs entries that the log on disk no longer holds.</item>
-/// <item>Snapshot → Probe: the transfer ended, or the follower reports that it has applied the purged entries.</item> </list> An open connection may be slow,
-/// but never loses messages. So the leader never resends entries just because a follower is silent. The leader first sends an empty AppendEntries, whose
-/// response shows whether entries were lost. </remarks>
+/// <item>Snapshot → Probe: the snapshot transfer ended, or the follower reports that it has applied the entries that the leader purged.</item> </list> An open
+/// connection may be slow, but never loses messages. The leader therefore never resends entries just because a follower is silent. The leader first sends an
+/// empty AppendEntries, whose response shows whether entries were lost. </remarks>
 internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
 {
-    // The outstanding probe: its last entry (or PrevLog, for an empty probe) and its size in bytes. Null until the probe is sent.
+    // The outstanding probe: its last entry (or PrevLog, for an empty probe) and its size in bytes. Null if no probe has been sent yet.
     private (EntryId Last, long Bytes)? _probe;
 
-    // When the wait for a response began, and how long to wait before sending an empty AppendEntries.
+    // When the leader began to wait for a response, and how long it waits before it sends an empty AppendEntries.
     private long _awaitedSinceMs;
     private long _responseTimeoutMs = MinResponseTimeoutMs(options);
     private long _leftAtIndex = -1;
@@ -29,10 +29,11 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// <summary>matchIndex of Figure 2: the last entry known to be durable on the follower.</summary>
     public long MatchIndex { get; private set; }
 
-    /// <summary>nextIndex of Figure 2: where the next message begins. In Replicate it runs ahead of the acknowledged entries.</summary>
+    /// <summary>nextIndex of Figure 2: where the next message begins. In the Replicate state, this index runs ahead of the acknowledged entries.</summary>
     public long NextIndex { get; private set; } = nextIndex;
 
-    /// <summary>An upper bound on the term of the last entry where the follower's log matches. The leader uses it to find that entry on disk.</summary>
+    /// <summary>An upper bound on the term of the last entry where the follower's log matches. The leader uses this bound to find the last matching entry on
+    /// disk.</summary>
     public long MaxTerm => State == ProgressState.Probe ? _maxTerm : long.MaxValue;
 
     /// <summary>The last entry sent to the follower, or the PrevLog of a message without entries. An empty AppendEntries uses this entry as its
@@ -48,8 +49,8 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// <summary>When the follower last sent a message in this term, in monotonic milliseconds; -1 if never.</summary>
     public long LastContactMs { get; set; } = -1;
 
-    /// <summary>When the leader started the newest heartbeat round that the follower acknowledged; -1 for none. The acknowledgement proves that the follower
-    /// had not moved to a later term by then.</summary>
+    /// <summary>When the leader started the newest heartbeat round that the follower acknowledged; -1 for none. The follower was still in this term when that
+    /// round started.</summary>
     public long ProvenContactMs { get; set; } = -1;
 
     /// <summary>The newest ReadIndex round that the follower acknowledged; 0 for none.</summary>
@@ -58,7 +59,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
     /// <summary>The timestamp in the follower's last heartbeat response; -1 before the first response.</summary>
     public long StampMs { get; set; } = -1;
 
-    /// <summary>The newest commit index sent to the follower. If the message is lost, a heartbeat repeats the index.</summary>
+    /// <summary>The newest commit index sent to the follower. If the message with the commit index is lost, the next heartbeat repeats the index.</summary>
     public long SentCommitIndex { get; set; }
 
     /// <summary>The last applied index that the follower reported.</summary>
@@ -148,10 +149,10 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         }
     }
 
-    /// <summary>In Probe: records that the follower has applied <paramref name="entry"/>. The logs match up to that entry, even if it is not durable on the
-    /// follower yet.</summary>
-    /// <param name="unacknowledged">The bytes that the follower has not acknowledged, as far as this leader knows. They are added back to the in-flight window,
-    /// so that repeated reconnects cannot pile up entries on a follower whose disk is slow.</param>
+    /// <summary>In the Probe state, records that the follower has applied <paramref name="entry"/>. The logs match up to the applied entry, even if that entry
+    /// is not durable on the follower yet.</summary>
+    /// <param name="unacknowledged">The bytes that the follower has not acknowledged, as far as this leader knows. The unacknowledged bytes are added back to
+    /// the in-flight window, so that repeated reconnects cannot pile up entries on a follower whose disk is slow.</param>
     public void HasApplied(EntryId entry, long unacknowledged)
     {
         long index = entry.Index;
@@ -186,7 +187,8 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         Inflight.Clear();
     }
 
-    /// <summary>Starts probing after the last entry whose index and term do not exceed the given bound. That entry is looked up in the log on disk.</summary>
+    /// <summary>Starts probing after the last entry whose index and term do not exceed the given bound. The matching entry is looked up in the log on
+    /// disk.</summary>
     public void BecomeProbeNotAfter(EntryId highest)
     {
         BecomeProbe(highest.Index + 1);
@@ -203,7 +205,7 @@ internal sealed class Progress(NodeId id, RaftOptions options, long nextIndex)
         Inflight.Clear();
     }
 
-    /// <summary>Records that the entry at <paramref name="index"/> removed the follower from the cluster.</summary>
+    /// <summary>Records that the follower was removed from the cluster by the entry at <paramref name="index"/>.</summary>
     public void MarkRemoved(long index, long nowMs)
     {
         if (_leftAtIndex < 0)

@@ -7,17 +7,18 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Replication;
 
-/// <summary>Replicates the leader's log. It decides what to send to each follower next, and handles the responses (Figure 2, rules for leaders; thesis
-/// §3.5).</summary>
+/// <summary>Replicates the leader's log. The replicator decides what to send to each follower next, and handles the responses (Figure 2, rules for leaders;
+/// thesis §3.5).</summary>
 internal sealed class Replicator
 {
-    /// <summary>Divides the fetch size and in-flight limit of a read replica that catches up from disk, because many replicas may catch up at once.</summary>
+    /// <summary>A read replica that catches up from disk has its fetch size and in-flight limit divided by this number. Many replicas may be catching up at
+    /// once.</summary>
     private const int ReadReplicaDivisor = 4;
 
     private readonly CoreState _state;
     private Progress[] _followers = [];
 
-    // The current voters and the outgoing voters. Null stands for this node.
+    // The current voters and the outgoing voters. A null element represents this node.
     private Progress?[] _voters = [];
     private Progress?[] _outgoing = [];
     private long[] _values = [];
@@ -123,9 +124,10 @@ internal sealed class Replicator
         return !isAnyFull || ReachedByMajority(_state.Capacity.InLog ? 1 : 0, HasLogSpace) > 0;
     }
 
-    /// <summary>True for a read replica that is silent, or short of memory or disk space. Commits do not depend on replicas, so the leader sends it only
-    /// heartbeats, and retains no entries for it.</summary>
-    /// <remarks>A replica that timed out and was removed stays suspended. Otherwise it would apply its removal and stop instead of rejoining.</remarks>
+    /// <summary>True for a read replica that is silent, or short of memory or disk space. The leader sends a suspended replica only heartbeats and retains no
+    /// entries for it, because commits do not depend on replicas.</summary>
+    /// <remarks>A replica that timed out and was removed stays suspended. If the removed replica received entries, it would apply its own removal and stop
+    /// instead of rejoining.</remarks>
     public bool IsSuspended(Progress follower)
         => follower.IsReadReplica && !(follower.Capacity.IsEnough && IsResponsive(follower) && follower.SilentMs < _state.Options.ReadReplicaTimeoutMs);
 
@@ -153,8 +155,8 @@ internal sealed class Replicator
         }
     }
 
-    /// <summary>Tells the followers that the last entry of the log is committed. Sends nothing while there are uncommitted entries. The followers then learn
-    /// the commit index from the next AppendEntries or from a later announcement.</summary>
+    /// <summary>Tells the followers that the last entry of the log is committed. Sends nothing while there are uncommitted entries. When nothing is sent, the
+    /// followers learn the commit index from the next AppendEntries or from a later announcement.</summary>
     public void AnnounceCommit()
     {
         if (_state.CommitIndex < _state.Log.Last.Index)
@@ -233,7 +235,7 @@ internal sealed class Replicator
         }
     }
 
-    /// <summary>Searches again for the point where the logs match. Messages in flight count as lost.</summary>
+    /// <summary>Starts probing again for the last entry that the follower shares with the leader. Messages in flight count as lost.</summary>
     public void Probe(Progress follower)
     {
         switch (follower.State)
@@ -247,7 +249,8 @@ internal sealed class Replicator
                 follower.BecomeProbe(follower.MatchIndex + 1);
                 break;
             case ProgressState.Snapshot:
-                // Probe after the snapshot or the follower's applied index, whichever is later. The response confirms or corrects this guess.
+                // Probe after the snapshot or the follower's applied index, whichever is later. The follower's response shows whether the logs really match
+                // there.
                 ProbeNotAfter(follower, new EntryId(Math.Max(follower.SnapshotIndex, follower.AppliedIndex), long.MaxValue));
                 break;
             default:
@@ -329,8 +332,8 @@ internal sealed class Replicator
         return Majority.Reached(_values.AsSpan(0, voters.Length));
     }
 
-    // The hint is the follower's last entry that can match. The leader backs up to its own last entry whose index and term do not exceed the hint. Each round
-    // trip skips a whole term in the leader's or the follower's log (thesis §3.5).
+    // The hint in a rejection is the follower's last entry that could match the leader's log. The leader backs up to its own last entry whose index and term do
+    // not exceed the hint. Each round trip skips a whole term in the leader's or the follower's log (thesis §3.5).
     private void BackUp(Progress follower, AppendEntriesResponse refusal)
         => ProbeNotAfter(follower, new EntryId(Math.Min(refusal.Hint.Index, refusal.PrevLogIndex - 1), refusal.Hint.Term));
 
@@ -348,15 +351,15 @@ internal sealed class Replicator
         follower.BecomeProbe(Math.Max(agreed?.Index ?? 0, follower.MatchIndex) + 1);
     }
 
-    // The empty request's PrevLog is the last entry sent. A success acknowledges all sent entries, and a rejection makes the leader resend the lost entries. On
-    // a slow link, where everything is still in flight, the request costs a hundred bytes and nothing is sent twice.
+    // The empty request's PrevLog is the last entry sent. A successful response acknowledges all sent entries, and a rejection makes the leader resend the lost
+    // entries. On a slow link, where everything is still in flight, the request costs a hundred bytes and nothing is sent twice.
     private void SendEmptyAppend(Progress follower)
     {
         _state.Output.Send(new AppendEntries(_state.Id, follower.Id, _state.Term, follower.Frontier, [], _state.CommitIndex));
         follower.EmptyAppendSent(_state.NowMs);
     }
 
-    // The log in memory, or the entries that were read from disk for this follower. Null if the entries must be read from disk first.
+    // Returns the source of the follower's next entries: the in-memory log, or entries fetched from disk. Null if the entries must be read from disk first.
     private RaftLog? LogFor(Progress follower)
     {
         RaftLog log = _state.Log;

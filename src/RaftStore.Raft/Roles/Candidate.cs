@@ -3,14 +3,14 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Roles;
 
-/// <summary>Campaigns in a new term (thesis §3.4). The candidate waits until its own vote is durable before it counts that vote or sends any request. Otherwise
-/// the node could crash and then vote for another node in the same term.</summary>
+/// <summary>Campaigns in a new term (thesis §3.4). The candidate waits until its own vote is durable before it counts that vote or sends any request. If its
+/// vote were not durable, the node could crash and then vote for another node in the same term.</summary>
 internal sealed class Candidate : Role
 {
     private readonly Campaign _campaign;
     private bool _ownVoteCounts;
 
-    /// <summary>Creates a candidate. Its election starts in <see cref="Enter"/>.</summary>
+    /// <summary>Creates a candidate. The election starts in <see cref="Enter"/>.</summary>
     /// <param name="isTransfer">The previous leader asked for this election.</param>
     public Candidate(CoreState state, bool isTransfer = false)
         : base(state)

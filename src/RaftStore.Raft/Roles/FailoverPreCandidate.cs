@@ -4,18 +4,19 @@ using RaftStore.Raft.State;
 namespace RaftStore.Raft.Roles;
 
 /// <summary>A pre-vote that starts early because the leader appears to be down (ADR 32). All followers start at once, with no random timeout to prevent a split
-/// vote. So they rank each other by their pre-vote requests, and all but the best candidate withdraw.</summary>
+/// vote. Instead, the followers rank each other by their pre-vote requests, and all but the best candidate withdraw.</summary>
 /// <param name="suspect">The leader that is believed to be dead.</param>
 internal sealed class FailoverPreCandidate(CoreState state, NodeId suspect) : PreCandidate(state)
 {
-    /// <summary>The grace period for a voter that does not respond is the heartbeat interval divided by this number. It can be short, because all live voters
-    /// notice a dead leader within a few milliseconds of each other.</summary>
+    /// <summary>The heartbeat interval is divided by this number to get the grace period for voters to respond. The grace period can be short, because all live
+    /// voters notice a dead leader within a few milliseconds of each other.</summary>
     private const int GraceDivisor = 4;
 
     private readonly List<NodeId> _askedAgain = [];
     private readonly long _graceEndMs = state.NowMs + (state.Options.HeartbeatIntervalMs / GraceDivisor);
 
-    // With five voters, the second-best candidate can also get a majority. So wait until all other voters have responded, or the grace period ends.
+    // With five voters, the second-best candidate can also get a majority. To avoid two winners, wait until all other voters have responded or the grace period
+    // ends.
     protected override bool HasWon => base.HasWon
         && (State.NowMs >= _graceEndMs || State.Configuration.AllVoterIds.All(voter => voter == suspect || Campaign.Tally.HasResponded(voter)));
 
@@ -32,7 +33,8 @@ internal sealed class FailoverPreCandidate(CoreState state, NodeId suspect) : Pr
             return new Follower(State);
         }
 
-        // The rival may have rejected this node's request before noticing the leader's failure. Ask again, but only once, to avoid a loop.
+        // The rival may have rejected this node's request before noticing the leader's failure. Resend the request to the rival, but only once, to avoid a
+        // loop.
         if (!_askedAgain.Contains(rival) && State.Configuration.IsVoter(rival))
         {
             _askedAgain.Add(rival);

@@ -15,7 +15,7 @@ internal sealed class Follower(CoreState state) : Role(state)
     // This log is known to match the leader's log up to this index; 0 before the first matching AppendEntries.
     private long _matchIndex;
 
-    // The highest commit index that this leader has reported. It may exceed this node's last index.
+    // The highest commit index that this leader has reported. The leader's commit index may exceed this node's last index.
     private long _leaderCommit;
 
     // The PrevLogIndex of a request that still needs a success response; -1 for none. One response also acknowledges all earlier requests.
@@ -36,13 +36,13 @@ internal sealed class Follower(CoreState state) : Role(state)
     public override void Leave() => _reads.FailAll();
 
     /// <summary>Records that a message arrived from the leader of this term.</summary>
-    /// <returns>False if the sender would be a second leader in this term. The caller must then drop the message.</returns>
+    /// <returns>False if the sender would be a second leader in this term, in which case the caller must drop the message.</returns>
     public bool HeardFrom(NodeId leader)
     {
         if (!_leader.IsNone && _leader != leader)
         {
-            // A term has one leader, so one of the two senders is an impostor. Switch to the new sender if it is a known member and the old sender is not. But
-            // do not switch if the log has entries of this term: they came from the impostor, and log matching cannot detect that.
+            // A term has one leader, so if two nodes claim to lead this term, one is an impostor. Switch to the new sender if it is a known member and the old
+            // sender is not. Never switch if the log has entries of this term, because log matching cannot detect that they came from the impostor.
             if (State.Knows(_leader) || !State.Knows(leader) || State.Log.Last.Term == State.Term)
             {
                 return false;
@@ -104,7 +104,8 @@ internal sealed class Follower(CoreState state) : Role(state)
             return this;
         }
 
-        // A node that is unfit to lead does not campaign. It still forgets the leader, so that it grants pre-votes and queues requests for the next leader.
+        // A node that is unfit to lead does not campaign. An unfit node still forgets the failed leader, so that it grants pre-votes and queues requests for
+        // the next leader.
         State.Evidence.Accuse(peer);
         bool campaigns = State.IsVoter && State.MayCampaign && State.Capacity.IsEnough && !State.IsDiskStuck && !State.IsDraining;
         return campaigns ? new FailoverPreCandidate(State, peer) : new Follower(State);
@@ -161,8 +162,8 @@ internal sealed class Follower(CoreState state) : Role(state)
         RaftLog log = State.Log;
         EntryId prev = append.PrevLog;
 
-        // Entries before log.Base are no longer in memory. This node has applied them, so they are committed and match the leader's log. A PrevLog before
-        // log.Base therefore needs no check (Figure 2, step 2 assumes that the log begins at index 1).
+        // Entries before log.Base are no longer in memory. This node has applied those older entries, so they are committed and match the leader's log. A
+        // PrevLog before log.Base therefore needs no check (Figure 2, step 2 assumes that the log begins at index 1).
         if (prev.Index >= log.Base.Index && !log.HoldsBoundary(prev))
         {
             EntryId hint = log.LastBoundary(prev.Index - 1, prev.Term) ?? EntryId.Zero;
@@ -256,8 +257,8 @@ internal sealed class Follower(CoreState state) : Role(state)
 
     private void OnHeartbeat(Heartbeat heartbeat)
     {
-        // A heartbeat has no log consistency check. Its LeaderCommit covers only entries that this node acknowledged in this term. Such entries are never
-        // truncated within the term, so they must be durable here unless the disk has lost them.
+        // A heartbeat has no log consistency check. A heartbeat's LeaderCommit covers only entries that this node acknowledged in this term. Acknowledged
+        // entries are never truncated within the term, so they must be durable here unless the disk has lost them.
         if (heartbeat.LeaderCommit > State.Durability.DurableIndex)
         {
             throw new LostEntriesException(heartbeat.From, State.Term, heartbeat.LeaderCommit, State.Durability.DurableIndex);

@@ -59,7 +59,7 @@ internal sealed class Leader : Role
 
     public override NodeId LeaderId => State.Id;
 
-    /// <summary>True while this leader is in contact with a quorum. The leader then ignores other nodes' campaigns (thesis §4.2.3).</summary>
+    /// <summary>True while this leader is in contact with a quorum. While it has a quorum, the leader ignores other nodes' campaigns (thesis §4.2.3).</summary>
     public override bool IsInContactWithLeader => HasQuorumContact();
 
     public override int ReadsWaiting => _rounds.ReadsWaiting;
@@ -110,7 +110,7 @@ internal sealed class Leader : Role
 
         State.LeaderSeenMs = State.NowMs;
 
-        // A leader whose disk hangs cannot count towards a commit quorum. It transfers leadership, unless it is the only voter.
+        // A leader whose disk hangs cannot count towards a commit quorum. Transfer leadership, unless this node is the only voter.
         if (State.IsDiskStuck && !State.Configuration.IsSoleVoter(State.Id))
         {
             _transfer.SendTimeoutNowToBest();
@@ -160,7 +160,7 @@ internal sealed class Leader : Role
                 _replicator.OnHeartbeatResponse(follower);
                 break;
             case InstallSnapshotResponse response when response.LastIncluded.Index <= State.Log.Last.Index:
-                // The snapshot sender reports when the transfer ends. Here the leader only records the snapshot's last index.
+                // The snapshot sender reports when the transfer ends. On this response, the leader only records the snapshot's last index.
                 follower.SnapshotIndex = Math.Max(follower.SnapshotIndex, response.LastIncluded.Index);
                 break;
             case ReadIndexRequest request:
@@ -192,7 +192,7 @@ internal sealed class Leader : Role
         _rounds.ReleaseConfirmed();
         if (_rounds.StartRoundIfWanted(HasCommittedInTerm))
         {
-            // In a cluster of one, a round ends as soon as it begins.
+            // In a single-node cluster, a heartbeat round ends as soon as it begins.
             _rounds.ReleaseConfirmed();
         }
 
@@ -275,8 +275,8 @@ internal sealed class Leader : Role
         }
     }
 
-    /// <summary>Milliseconds since a quorum last confirmed this leader. This is an upper bound on the staleness of the applied state. Returns -1 if no quorum
-    /// has responded yet, or if this node has not applied all committed entries.</summary>
+    /// <summary>Milliseconds since a quorum last confirmed this leader. The result is an upper bound on the staleness of the applied state. Returns -1 if no
+    /// quorum has responded yet, or if this node has not applied all committed entries.</summary>
     public long QuorumAgeMs(long nowMs)
     {
         if (FreshAsOfMs() is not (>= 0 and long asOfMs))
@@ -345,7 +345,7 @@ internal sealed class Leader : Role
     }
 
     // A removed leader steps down once its removal is committed (thesis §4.2.2). An elected learner steps down once the first entry of its term is committed.
-    // In both cases, the leader does not count towards the commit quorum. The voter with the longest log takes over without waiting for a timeout.
+    // A leader that is not a voter does not count towards the commit quorum. The voter with the longest log takes over without waiting for a timeout.
     private Role StepDownIfNotVoter()
     {
         if (State.IsVoter || !HasCommittedInTerm || State.ConfigurationIndex > State.CommitIndex)

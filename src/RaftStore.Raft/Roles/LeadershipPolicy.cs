@@ -23,14 +23,14 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
     // The lowest round trip among the healthy voters, in the last round.
     private long _fastestMs = -1;
 
-    // The commit index of one to two election timeouts ago. A follower that has reached this index counts as caught up.
+    // The commit index as it was between one and two election timeouts ago. A follower that has reached this index counts as caught up.
     private long _caughtUpIndex = state.Log.Last.Index;
     private (long Index, long FromMs) _nextCaughtUp;
 
-    // The last transfer that the policy started. It is either running or has failed, because a successful transfer ends this role.
+    // The last transfer that the policy started. That transfer is either still running or has failed, because a successful transfer ends this role.
     private (StepDownReason Reason, long PauseMs, long AtMs)? _attempt;
 
-    // True if this node's round trip is far above its own baseline. Only then may slow links move leadership to a voter with a lower priority.
+    // True if this node's round trip is far above its own baseline. Slow links move leadership to a lower-priority voter only while this node is degraded.
     private bool IsDegraded => IsFarAbove(_roundTrips.AtLeastMs, _roundTrips.BaselineMs);
 
     /// <summary>Called on every tick on which no transfer is running.</summary>
@@ -45,8 +45,8 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
             Observe();
         }
 
-        // Members hold the same data, so they tend to run out of capacity together. Wait two heartbeat intervals for their capacity reports. If no voter has
-        // capacity, this node stays leader, so that reads and deletes still work.
+        // Members hold the same data, so they tend to run out of capacity together. Wait two heartbeat intervals for the followers to report their capacity. If
+        // no voter has capacity, this node stays leader, so that reads and deletes still work.
         if (state.NowMs - _shortOfCapacitySinceMs >= 2L * state.Options.HeartbeatIntervalMs && Best(StepDownReason.NoCapacity) is { } roomy)
         {
             return Attempt(StepDownReason.NoCapacity, roomy);
@@ -81,7 +81,8 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
     /// <summary>True if a transfer would be quick: the follower is in the Replicate state, and responded within the minimum election timeout.</summary>
     public bool IsReadyForTransfer(Progress follower) => follower.State == ProgressState.Replicate && replicator.IsResponsive(follower);
 
-    // Hysteresis: a leader is replaced if its round trip is far above the reference, but regains leadership only when its round trip is close to it.
+    // The two thresholds differ, to prevent flapping. A leader is replaced if its round trip is far above the reference. A former leader regains leadership
+    // only when its round trip is close to the reference.
     private static bool IsFarAbove(long roundTripMs, long referenceMs) => roundTripMs > 2 * (referenceMs + ToleranceMs);
 
     private static bool IsCloseTo(long roundTripMs, long referenceMs) => roundTripMs <= referenceMs + (referenceMs / 2) + ToleranceMs;
@@ -109,7 +110,7 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
         _slowMs = isSlow ? _slowMs + RoundTripMonitor.IntervalMs : 0;
         _notSlowMs = isSlow ? 0 : _notSlowMs + RoundTripMonitor.IntervalMs;
 
-        // Wait one window, so that samples from before this node's election expire. Then allow one more second to detect that it is slow.
+        // Wait one window, so that samples from before this node's election expire. After the window, allow one more second to detect that this leader is slow.
         if (_notSlowMs >= RoundTripMonitor.WindowMs + 1000)
         {
             state.Backoff.LedWell();
@@ -139,7 +140,7 @@ internal sealed class LeadershipPolicy(CoreState state, Replicator replicator)
         return (health, PriorityOf(follower.Id), report is { } known && IsCloseTo(known.RoundTripMs, _fastestMs), follower.MatchIndex);
     }
 
-    // The follower's report if the follower could take over now; otherwise null.
+    // The follower's health report, if the follower could take over now; otherwise null.
     private VoterHealthReport? HealthOf(Progress follower)
         => follower is { MayLead: true, Capacity.IsEnough: true } && Math.Min(follower.MatchIndex, follower.AppliedIndex) >= _caughtUpIndex
             && _roundTrips.ReportOf(follower.Id) is { IsHealthy: true } report ? report : null;

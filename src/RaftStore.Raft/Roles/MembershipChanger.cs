@@ -5,8 +5,8 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Roles;
 
-/// <summary>The leader's side of membership changes (thesis ch. 4). It validates requests, leaves joint configurations, and promotes learners that have caught
-/// up.</summary>
+/// <summary>The leader's side of membership changes (thesis ch. 4). This class validates requests, leaves joint configurations, and promotes learners that have
+/// caught up.</summary>
 internal sealed class MembershipChanger(CoreState state, Replicator replicator)
 {
     private long _tickMs = state.NowMs;

@@ -3,8 +3,8 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Roles;
 
-/// <summary>Asks the voters whether this node could win an election, before any term is raised (thesis §9.6). As a result, a node that is partitioned from the
-/// leader does not disrupt the cluster.</summary>
+/// <summary>Asks the voters whether this node could win an election, before any term is raised (thesis §9.6). Pre-voting keeps a node that is partitioned from
+/// the leader from disrupting the cluster.</summary>
 internal abstract class PreCandidate : Role
 {
     protected PreCandidate(CoreState state)
@@ -43,8 +43,8 @@ internal abstract class PreCandidate : Role
         switch (message)
         {
             case PreVoteResponse { VoteGranted: true } response:
-                // A rejected PreVote is retried, because the voter's leader may have failed since its last heartbeat. So only grants are recorded, and the
-                // other voters are asked again after the heartbeat interval.
+                // A rejected PreVote is retried, because the voter's leader may have failed since its last heartbeat. Only grants are recorded, so voters that
+                // rejected the PreVote are asked again after the heartbeat interval.
                 Campaign.Tally.OnResponse(response.From, granted: true);
                 return HasWon ? new Candidate(State) : this;
             case ReadIndexRequest request:

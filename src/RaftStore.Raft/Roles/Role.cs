@@ -5,8 +5,8 @@ using RaftStore.Raft.State;
 
 namespace RaftStore.Raft.Roles;
 
-/// <summary>One role of Figure 3.3. Each instance holds the role-specific state, and is replaced when the role or the term changes. Each input method returns
-/// the node's next role, which may be the same instance.</summary>
+/// <summary>The base class of the Raft roles (thesis Figure 3.3). Each instance holds the role-specific state, and is replaced when the role or the term
+/// changes. Each input method returns the node's next role, which may be the same instance.</summary>
 /// <remarks>Terms are handled before a role sees a message, so every message here is of the current term.</remarks>
 internal abstract class Role(CoreState state)
 {
@@ -18,8 +18,8 @@ internal abstract class Role(CoreState state)
     /// <summary>The leader of this term, if known.</summary>
     public virtual NodeId LeaderId => NodeId.None;
 
-    /// <summary>True if a working leader sent a message within the minimum election timeout. In that case, a campaign would only be disruptive (thesis
-    /// §4.2.3).</summary>
+    /// <summary>True if a working leader sent a message within the minimum election timeout. While the leader works, a campaign would only be disruptive
+    /// (thesis §4.2.3).</summary>
     public virtual bool IsInContactWithLeader => false;
 
     /// <summary>The number of reads waiting for a confirmation.</summary>
@@ -48,7 +48,7 @@ internal abstract class Role(CoreState state)
     {
     }
 
-    /// <summary>Called after the persist request is built. A follower uses this to acknowledge entries that are already durable.</summary>
+    /// <summary>Called after the persist request is built. A follower overrides this method to acknowledge entries that are already durable.</summary>
     public virtual void FinishReady()
     {
     }
@@ -97,7 +97,7 @@ internal abstract class Role(CoreState state)
     {
         if (State.IsDiskStuck || !State.MayCampaign)
         {
-            // The node is not allowed to campaign, or its disk is stuck and could not persist its vote. A new term would be useless.
+            // Do not start a new term if the node may not campaign, or if its disk is stuck and could not persist its vote.
             State.Election.Reset();
 
             // A read replica never campaigns, but must still forget a silent leader, so that its clients learn that it is cut off.

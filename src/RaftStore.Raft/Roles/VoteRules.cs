@@ -6,7 +6,7 @@ namespace RaftStore.Raft.Roles;
 /// <summary>Decides how a node votes. The rules are the same in every role; only the check for contact with a leader differs.</summary>
 internal static class VoteRules
 {
-    /// <summary>Responds to a pre-vote (thesis §9.6). It changes no state. In particular, it does not update the time of the last contact with a
+    /// <summary>Responds to a pre-vote (thesis §9.6). A pre-vote changes no state, not even the time of the last contact with a
     /// leader.</summary>
     /// <param name="mayGrant">False if a real vote request would be rejected: there is a leader, or the candidate's term is not acceptable.</param>
     /// <returns>True if the pre-vote was granted.</returns>

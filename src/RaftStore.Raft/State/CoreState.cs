@@ -4,8 +4,8 @@ using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Raft.State;
 
-/// <summary>The state that all roles share (Figure 2, state on all servers). Roles change it only through these methods, so every change reaches the
-/// disk.</summary>
+/// <summary>The state that all roles share (Figure 2, state on all servers). Roles change the state only through this class's methods, so every change reaches
+/// the disk.</summary>
 internal sealed class CoreState
 {
     private readonly ConfigurationLog _configurations;
@@ -65,9 +65,9 @@ internal sealed class CoreState
     // This node's removal is not committed yet, so it is still a voter in the last committed configuration (thesis §4.2.2 and its Figure 4.6).
     private bool IsLeaving => ConfigurationIndex > CommitIndex && ConfigurationAt(CommitIndex).IsVoter(Id);
 
-    // A learner campaigns as a last resort, after a long time without a leader. Suppose a voter's log contains the learner's uncommitted promotion. That voter
-    // needs the learner's vote, but does not get it if the learner's log is newer. The voters may then be unable to elect a leader.
-    // Read replicas are never promoted, so they never need to campaign.
+    // A learner campaigns as a last resort, after a long time without a leader. A voter whose log contains the learner's uncommitted promotion needs the
+    // learner's vote. If the learner's log is newer, the learner refuses its vote, and the voters may be unable to elect a leader. Read replicas are never
+    // promoted, so they never need to campaign.
     private bool IsLastResort => IsLongWithoutLeader && ConfigurationIndex > 0 && Configuration.IsLearner(Id) && !IsReadReplica;
 
     public HardState HardState { get; private set; }
@@ -103,17 +103,17 @@ internal sealed class CoreState
     /// <summary>The monotonic time of the last tick, in milliseconds.</summary>
     public long NowMs { get; set; }
 
-    /// <summary>The time of the last message from the leader, in monotonic milliseconds. On a leader, the last time it had a quorum. Initially the node's start
-    /// time.</summary>
+    /// <summary>The time of the last message from the leader, in monotonic milliseconds. A leader stores the last time that it had a quorum. The initial value
+    /// is the node's start time.</summary>
     public long LeaderSeenMs { get; set; }
 
     /// <summary>True if there has been no leader for twice the longest election timeout: an ordinary election would have succeeded by now.</summary>
     public bool IsLongWithoutLeader => NowMs - LeaderSeenMs > 2L * Options.MaxElectionTimeoutMs;
 
-    /// <summary>False while this node may neither campaign nor lead.</summary>
+    /// <summary>True if this node is allowed to campaign and to lead.</summary>
     public bool MayLead { get; set; } = true;
 
-    /// <summary>Why this node last stopped leading. A leader may set it before stepping down, as when it starts a transfer.</summary>
+    /// <summary>Why this node last stopped leading. A leader may set the reason before it steps down, for example when it starts a transfer.</summary>
     public StepDownReason StepDownReason { get; set; }
 
     /// <summary>Whether this node has log space and memory left.</summary>
@@ -125,8 +125,8 @@ internal sealed class CoreState
     /// <summary>The number of invalid messages that were dropped.</summary>
     public long DroppedMessages { get; set; }
 
-    /// <summary>True if the disk has completed nothing for the maximum election timeout. The node then neither leads nor campaigns, because it could not even
-    /// persist its vote.</summary>
+    /// <summary>True if the disk has completed nothing for the maximum election timeout. A node with a stuck disk neither leads nor campaigns, because it could
+    /// not even persist its vote.</summary>
     public bool IsDiskStuck => Durability.StalledSinceMs is >= 0 and long since && NowMs - since > Options.MaxElectionTimeoutMs;
 
     /// <summary>How many times entries were removed from the log, because of a conflict or a snapshot.</summary>
@@ -159,7 +159,7 @@ internal sealed class CoreState
     }
 
     /// <summary>Removes the entries from <paramref name="index"/> onwards, because they conflict with the leader's.</summary>
-    /// <exception cref="RaftInvariantException">One of the entries is committed.</exception>
+    /// <exception cref="RaftInvariantException">One of the entries to remove is already committed.</exception>
     public void TruncateFrom(long index)
     {
         Invariant.Check(index > CommitIndex, $"entries from {index} onwards cannot be removed: {CommitIndex} is committed");
@@ -170,7 +170,7 @@ internal sealed class CoreState
         Output.Truncate(index);
     }
 
-    /// <summary>Marks entries up to <paramref name="index"/> committed. A lower value changes nothing. The index is rounded down to the end of a batch
+    /// <summary>Marks entries up to <paramref name="index"/> committed. The commit index never decreases. The index is rounded down to the end of a batch
     /// in this log.</summary>
     /// <remarks>Only the leader of the current term may compute a commit index by counting replicas (thesis §3.6.2).</remarks>
     public void CommitTo(long index)
@@ -191,8 +191,8 @@ internal sealed class CoreState
     public Configuration ConfigurationAt(long index) => _configurations.At(index);
 
     /// <summary>The batch after the given entry, if it may be applied. Otherwise null.</summary>
-    /// <remarks>A committed entry can be applied before it is durable here. A majority has the entry on disk, so it survives even if this node crashes. But
-    /// this node still acknowledges only entries that are on its own disk.</remarks>
+    /// <remarks>A committed entry can be applied before it is durable here. A majority has the entry on disk, so it survives even if this node crashes. This
+    /// node still acknowledges only entries that are on its own disk.</remarks>
     public EntryBatch? NextToApply(long afterIndex) => afterIndex < CommitIndex && !IsApplyPaused ? Log[Log.PositionOf(afterIndex + 1)] : null;
 
     /// <summary>Records that the disk has finished the given request and all earlier requests.</summary>

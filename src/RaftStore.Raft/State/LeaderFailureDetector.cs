@@ -9,11 +9,12 @@ internal sealed class LeaderFailureDetector(CoreState state)
     /// <summary>Disconnects up to this many heartbeat intervals before the leader's last message count as part of the same failure.</summary>
     private const int CoincidenceHeartbeats = 2;
 
-    // One item per voter at most.
+    // The list has at most one disconnect per voter.
     private readonly List<(NodeId Voter, long AtMs)> _disconnects = [];
     private (NodeId Leader, long Term) _suspected;
 
-    /// <summary>This term's leader if it is suspected to be down, or none. Suspicion ends a minimum election timeout after its last message.</summary>
+    /// <summary>This term's leader if it is suspected to be down, or none. The suspicion expires one minimum election timeout after the leader's last
+    /// message.</summary>
     public NodeId Suspect
         => _suspected.Term == state.Term && state.NowMs - state.LeaderSeenMs < state.Options.MinElectionTimeoutMs ? _suspected.Leader : NodeId.None;
 
@@ -30,8 +31,8 @@ internal sealed class LeaderFailureDetector(CoreState state)
     /// <summary>Makes the leader of this term the <see cref="Suspect"/>.</summary>
     public void Accuse(NodeId leader) => _suspected = (leader, state.Term);
 
-    /// <summary>True if the voters that are still connected form a quorum without the leader. Otherwise the fault is probably in a proxy or in the network, and
-    /// the leader may be healthy.</summary>
+    /// <summary>True if the voters that are still connected form a quorum without the leader. If too many voters have disconnected, the fault is probably in a
+    /// proxy or in the network, and the leader may be healthy.</summary>
     public bool IsConclusive(NodeId leader)
     {
         long sinceMs = state.LeaderSeenMs - ((long)CoincidenceHeartbeats * state.Options.HeartbeatIntervalMs);

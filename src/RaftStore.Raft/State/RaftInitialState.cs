@@ -6,8 +6,8 @@ namespace RaftStore.Raft.State;
 /// <summary>The state a node starts from, as read from its disk.</summary>
 public sealed class RaftInitialState
 {
-    /// <summary>The configuration as of <see cref="Base"/>. It comes from the snapshot, from bootstrap, or from the response to a join request. Any
-    /// configuration in <see cref="Batches"/> overrides it.</summary>
+    /// <summary>The configuration as of <see cref="Base"/>. The configuration comes from the snapshot, from bootstrap, or from the response to a join request.
+    /// Any configuration in <see cref="Batches"/> takes precedence.</summary>
     public required Configuration Configuration { get; init; }
 
     /// <summary>Term and vote.</summary>
@@ -29,7 +29,7 @@ public sealed class RaftInitialState
         init;
     }
 
-    /// <summary>An index known to be committed; limited to the end of the log.</summary>
+    /// <summary>An index that is known to be committed. A value past the end of the log is capped at the last index.</summary>
     public long CommitIndex { get; init; }
 
     /// <summary>The monotonic time at the start, in milliseconds, on the same clock as <see cref="Core.RaftNode.Tick"/>.</summary>

@@ -16,13 +16,14 @@ public sealed class PersistRequest
     /// <summary>If set, discard the whole log and restart it after this entry. Set when the log lacks the last entry of an installed snapshot.</summary>
     public EntryId? ResetTo { get; init; }
 
-    /// <summary>Entries from this index onwards conflict with the leader's. Remove them before appending <see cref="Batches"/>.</summary>
+    /// <summary>Entries from this index onwards conflict with the leader's. Remove the conflicting entries before appending <see cref="Batches"/>.</summary>
     public long? TruncateFrom { get; init; }
 
     /// <summary>Consecutive sealed batches to append.</summary>
     public IReadOnlyList<EntryBatch> Batches { get; init; } = [];
 
-    /// <summary>The commit index when the request was made. This hint lets a restarted node serve stale reads at once. Losing the hint does no harm.</summary>
+    /// <summary>The commit index when the request was made. The stored commit index is a hint that lets a restarted node serve stale reads at once. Losing the
+    /// hint does no harm.</summary>
     public long CommitIndex { get; init; }
 }
 
@@ -39,14 +40,14 @@ public readonly record struct HeldMessage(PersistToken After, Message Message);
 /// <see cref="Core.RaftNode.TakeReady"/>. Never null, but empty if there is nothing to do.</summary>
 public sealed class Ready
 {
-    /// <summary>Give this to the log writer and do not wait for it; null if nothing needs the disk.</summary>
+    /// <summary>The request for the log writer; null if there is nothing to write. Do not wait for the write to complete.</summary>
     public PersistRequest? Persist { get; internal set; }
 
-    /// <summary>Send these now, before anything in <see cref="Persist"/> is durable.</summary>
+    /// <summary>Messages to send now, before anything in <see cref="Persist"/> is durable.</summary>
     public List<Message> Messages { get; } = [];
 
-    /// <summary>Send each message only once its persist request is durable. That request is <see cref="Persist"/>, or an earlier request whose term and vote
-    /// are not on disk yet. <see cref="HeldMessages"/> keeps the messages until then.</summary>
+    /// <summary>Send each message only once its persist request is durable. A message waits either for <see cref="Persist"/>, or for an earlier request whose
+    /// term and vote are not on disk yet. <see cref="HeldMessages"/> holds the messages while they wait.</summary>
     public List<HeldMessage> MessagesAfterPersist { get; } = [];
 
     /// <summary>Reads that may be served once their index is applied.</summary>
@@ -62,7 +63,7 @@ public sealed class Ready
     /// <summary>Followers that need a snapshot, because their missing entries were purged from the log on disk.</summary>
     public List<NodeId> SnapshotsWanted { get; } = [];
 
-    /// <summary>Received snapshot chunks whose term and index are valid. The caller assembles them into a file.</summary>
+    /// <summary>Received snapshot chunks whose term and index are valid. The caller assembles the chunks into a file.</summary>
     public List<InstallSnapshot> SnapshotChunks { get; } = [];
 
     /// <summary>True if there is nothing to do.</summary>

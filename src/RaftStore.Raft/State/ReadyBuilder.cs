@@ -3,7 +3,7 @@ using RaftStore.Raft.Protocol;
 
 namespace RaftStore.Raft.State;
 
-/// <summary>Builds the next <see cref="Ready"/>. Only this class decides which list a message goes to. The rule is that no message is sent before its sender's
+/// <summary>Builds the next <see cref="Ready"/>. Only this class decides which list a message goes to. No message is sent before its sender's
 /// term and vote are durable (Figure 2: "updated on stable storage before responding to RPCs").</summary>
 internal sealed class ReadyBuilder(DurabilityTracker durability, long lastIndex)
 {
@@ -72,7 +72,7 @@ internal sealed class ReadyBuilder(DurabilityTracker durability, long lastIndex)
         }
     }
 
-    /// <summary>Records that a snapshot replaced the log. The snapshot ends at <paramref name="entry"/>.</summary>
+    /// <summary>Records that the log was replaced by a snapshot whose last entry is <paramref name="entry"/>.</summary>
     public void Reset(EntryId entry)
     {
         _batches.Clear();

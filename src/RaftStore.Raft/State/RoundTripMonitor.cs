@@ -5,14 +5,14 @@ using RaftStore.Raft.Quorum;
 
 namespace RaftStore.Raft.State;
 
-/// <summary>Measures this voter's round trip to its nearest quorum, and collects the other voters' results. It runs in every role, because a leader alone
-/// cannot tell whether its own links are slow or all links are.</summary>
+/// <summary>Measures this voter's round trip to its nearest quorum, and collects the other voters' results. The monitor runs in every role, because a leader
+/// alone cannot tell whether its own links are slow or all links are.</summary>
 /// <remarks>The reported round trip is the minimum over a window, because load delays only some probes, while a slow link delays all of them. The clock
-/// advances only at ticks, so the ticks before and after a response give a lower and an upper bound. The lower bound excludes any time that the response waited
-/// because this node was busy.</remarks>
+/// advances only at ticks, so each round trip is known only within bounds. The tick before a response gives the lower bound, and the tick after it gives the
+/// upper bound. The lower bound excludes any time that the response waited because this node was busy.</remarks>
 internal sealed class RoundTripMonitor(CoreState state)
 {
-    /// <summary>The time between two rounds of probes. A window holds twelve rounds.</summary>
+    /// <summary>The time between two rounds of probes. The measurement window spans twelve rounds of probes.</summary>
     public const int IntervalMs = 250;
 
     /// <summary>How long a sample is kept. The window is longer than a reconnect or a garbage collection, but short enough to replace a slow leader within ten
@@ -64,7 +64,7 @@ internal sealed class RoundTripMonitor(CoreState state)
         TakeSample();
         _previousTickMs = state.NowMs;
 
-        // The target of a transfer must sync twice within one election timeout, so each sync may take at most half of it.
+        // The target of a transfer must sync its disk twice within one election timeout, so each sync may take at most half the timeout.
         bool isDiskSlow = state.Durability.StalledSinceMs is >= 0 and long sinceMs && state.NowMs - sinceMs > state.Options.MinElectionTimeoutMs / 2;
         if (isDiskSlow || AtMostMs < 0)
         {
@@ -201,7 +201,8 @@ internal sealed class RoundTripMonitor(CoreState state)
 
         public VoterHealthReport Report { get; set; }
 
-        /// <summary>The lowest round trip that the peer has reported. It is kept here too, because the peer loses its baseline when it restarts.</summary>
+        /// <summary>The lowest round trip that the peer has reported. This node keeps a copy of the peer's baseline, because the peer loses it when it
+        /// restarts.</summary>
         public long BaselineMs { get; set; } = -1;
     }
 }

@@ -1,19 +1,19 @@
 namespace RaftStore.Raft.State;
 
 /// <summary>Computes an upper bound on the staleness of this node's applied state. Each heartbeat echoes a timestamp from this node's own clock. The heartbeat
-/// also says how long ago a quorum last confirmed the leader. Subtracting this duration from the timestamp gives a local time T. Once this node has applied the
-/// heartbeat's commit index, it has every write acknowledged before T. Clocks of two machines are never compared.</summary>
+/// also says how long ago a quorum last confirmed the leader. The local time T is the echoed timestamp minus the time since that confirmation. Once this node
+/// has applied the heartbeat's commit index, it has every write acknowledged before T. Clocks of two machines are never compared.</summary>
 internal sealed class StalenessTracker(long startMs)
 {
-    // A staleness bound takes effect when its commit index is applied. Keep the oldest pending bound as well as the newest. With only the newest, a node that
-    // applies slowly would never reach it, because every heartbeat would replace it.
+    // A staleness bound takes effect when its commit index is applied. Keep the oldest pending bound as well as the newest. If only the newest bound were kept,
+    // every heartbeat would replace it before a slow node had applied its commit index.
     private StalenessBound? _next;
     private StalenessBound? _newest;
 
     /// <summary>Every write acknowledged before this monotonic time has been applied here; -1 if unknown.</summary>
     public long AsOfMs { get; private set; } = -1;
 
-    /// <summary>Records the bound from a heartbeat. It takes effect once <paramref name="commitIndex"/> is applied.</summary>
+    /// <summary>Records the bound from a heartbeat. The bound takes effect once <paramref name="commitIndex"/> is applied.</summary>
     public void Offer(long asOfMs, long commitIndex, long appliedIndex)
     {
         if (asOfMs < startMs)
@@ -25,7 +25,7 @@ internal sealed class StalenessTracker(long startMs)
         var bound = new StalenessBound(asOfMs, commitIndex);
         if (_next is not { } next || commitIndex <= next.CommitIndex)
         {
-            // The new bound takes effect no later than any pending bound, so it replaces them.
+            // The new bound takes effect no later than any pending bound, so it replaces all pending bounds.
             (_next, _newest) = (bound, null);
         }
         else

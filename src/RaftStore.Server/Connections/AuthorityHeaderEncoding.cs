@@ -1,7 +1,7 @@
 namespace RaftStore.Server.Connections;
 
 /// <summary>Decodes the host of an HTTP/2 request, and strips the scheme that etcd 3.4's client puts in front of the host. Kestrel uses this encoding for
-/// <c>:authority</c>, and would otherwise refuse that client's requests.</summary>
+/// <c>:authority</c>. With the default encoding, Kestrel would refuse requests from etcd 3.4's client.</summary>
 internal sealed class AuthorityHeaderEncoding : ASCIIEncoding
 {
     private static ReadOnlySpan<byte> Mark => "://"u8;

@@ -18,7 +18,7 @@ internal sealed class ClientConnections
     /// <summary>The memory used by a connection with an unfinished request. All connections together may use up to 1/8 of the node's memory.</summary>
     private const int ConnectionBytes = 24 << 10;
 
-    /// <summary>The maximum number of connections to <c>--metrics-listen</c>. These connections use reserved file descriptors.</summary>
+    /// <summary>The maximum number of connections to <c>--metrics-listen</c>. Metrics connections use reserved file descriptors.</summary>
     private const int MaxMetricsConnections = 32;
 
     private readonly NodeService _node;
@@ -50,8 +50,8 @@ internal sealed class ClientConnections
     /// <summary>The name of the limit that <see cref="Limiter"/> enforces: <c>open-files</c>, <c>max-memory</c> or <c>connection-limit</c>.</summary>
     public string LimitedBy { get; }
 
-    /// <summary>The maximum number of concurrent requests on an HTTP/2 connection. A gRPC client typically uses a single connection, so this also limits its
-    /// concurrency.</summary>
+    /// <summary>The maximum number of concurrent requests on an HTTP/2 connection. A gRPC client typically uses a single connection, so the per-connection
+    /// limit is also the limit for the whole client.</summary>
     public int MaxStreams { get; }
 
     /// <summary>True if a request came to <c>--metrics-listen</c>.</summary>
@@ -109,8 +109,8 @@ internal sealed class ClientConnections
         }
     }
 
-    /// <summary>Delays HTTP until the node is serving. Meanwhile the server sends no HTTP/2 frames, so gRPC clients treat the connection as not ready and use
-    /// other nodes.</summary>
+    /// <summary>Delays HTTP until the node is serving. Until the node is serving, the server sends no HTTP/2 frames, so gRPC clients treat the connection as
+    /// not ready and use other nodes.</summary>
     private async Task StartWhenServingAsync(ConnectionContext connection, ConnectionDelegate next)
     {
         await _node.WaitUntilServingAsync(connection.ConnectionClosed).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

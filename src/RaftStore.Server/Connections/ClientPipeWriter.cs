@@ -54,7 +54,7 @@ internal sealed class ClientPipeWriter : PipeWriter, IDuplexPipe, IEvictable
     /// <inheritdoc/>
     public override long UnflushedBytes => _transport.Output.UnflushedBytes;
 
-    /// <summary>Inserts a new instance between a new connection and Kestrel.</summary>
+    /// <summary>Inserts a <see cref="ClientPipeWriter"/> between a new connection and Kestrel.</summary>
     /// <returns>The connection's permit, or null if the client has too many connections. Dispose of the permit when the connection ends.</returns>
     public static IDisposable? Attach(ConnectionContext connection, SlowClientLimiter slowClients, ClientLimits limits, ActiveClientCounter recent)
     {

@@ -6,11 +6,11 @@ using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 namespace RaftStore.Server.Connections;
 
 /// <summary>Makes the kernel close a connection whose client stops reading. Kestrel's minimum data rate is not enough, because it is averaged from the start of
-/// the connection. Under that average, a client could read two megabytes quickly and then stall for half an hour.</summary>
+/// the connection. With only an average rate, a client could read two megabytes quickly and then stall for half an hour.</summary>
 internal static class ClientSocketOptions
 {
     /// <summary>How long a client may stop reading while data is pending. The server notices reading only when the client's TCP receive window reopens. For a
-    /// client that reads 10 kB/s over loopback, that happens every 13.2 s (measured). Over a network the interval is shorter, because packets are
+    /// client that reads 10 kB/s over loopback, the window reopens every 13.2 s (measured). Over a network the window reopens more often, because packets are
     /// smaller.</summary>
     public static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(20);
 
@@ -18,7 +18,7 @@ internal static class ClientSocketOptions
     public static readonly TimeSpan ShortStallTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>How much unsent data the kernel may buffer. The kernel's default is 4 MiB per connection. The limit is small so that slow readers do not look
-    /// stalled: with 128 KiB, the server saw their progress only every 22.8 s.</summary>
+    /// stalled. With a limit of 128 KiB, the server saw a slow reader's progress only every 22.8 s.</summary>
     private const int MaxUnsentBytes = 32 << 10;
 
     // Linux constants, from netinet/tcp.h. Accepted connections inherit these options from the listening socket.

@@ -46,8 +46,8 @@ internal sealed class ClientTls(TlsFiles files, NodeService node, ServerSettings
             ServerCertificateContext = current.Certificate,
             EnabledSslProtocols = SslProtocols.Tls12 | SslProtocols.Tls13,
 
-            // HTTP/2 connections wait until the node is serving. Until then, prefer HTTP/1.1 so that health probes get a response. gRPC clients offer only
-            // HTTP/2, so they still wait.
+            // HTTP/2 connections wait until the node is serving. While the node is not serving, prefer HTTP/1.1 so that health probes get a response. gRPC
+            // clients offer only HTTP/2, so they still wait.
             ApplicationProtocols = node.IsServing
                 ? [SslApplicationProtocol.Http2, SslApplicationProtocol.Http11] : [SslApplicationProtocol.Http11, SslApplicationProtocol.Http2],
             ClientCertificateRequired = current.Authorities is not null,

@@ -6,9 +6,9 @@ using RaftStore.Cluster.Limits;
 namespace RaftStore.Server.Connections;
 
 /// <summary>Limits the number of connections, and shares them fairly. At the limit, the address with the most connections loses one to make space for a new
-/// connection. So a client that leaks connections does not lock out probes and other clients. Thread-safe.</summary>
+/// connection. A client that leaks connections therefore cannot lock out probes and other clients. Thread-safe.</summary>
 /// <param name="limit">The maximum number of connections.</param>
-/// <param name="source">Where the limit comes from, for the log.</param>
+/// <param name="source">A description of the limit's origin, for log messages.</param>
 internal sealed class ConnectionLimiter(int limit, string source, ILogger log)
 {
     /// <summary>How long a connection must be idle before a new connection from the same address may evict it, in milliseconds.</summary>

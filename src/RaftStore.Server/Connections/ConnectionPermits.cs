@@ -1,7 +1,8 @@
 namespace RaftStore.Server.Connections;
 
 /// <summary>A connection's permits from the node's limit and the client's limit. The permits are released even if Dispose is never called, because Kestrel 10.0
-/// sometimes abandons a closed HTTP/2 connection after a flood of resets. An attacker could otherwise use up all permits.</summary>
+/// sometimes abandons a closed HTTP/2 connection after a flood of resets. If abandoned connections kept their permits, an attacker could use up all
+/// permits.</summary>
 /// <param name="ofNode">The permit from the node's limit; null if either limit refused the connection.</param>
 internal sealed class ConnectionPermits(IDisposable? ofNode, IDisposable? ofClient) : IDisposable
 {

@@ -2,7 +2,8 @@ using System.Runtime.InteropServices;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Accepts an empty POST or PUT from nginx 1.22. By default nginx sends these as HTTP/1.0 without a length, which Kestrel rejects.</summary>
+/// <summary>Accepts an empty POST or PUT from nginx 1.22. By default nginx sends an empty POST or PUT as HTTP/1.0 without a length, which Kestrel
+/// rejects.</summary>
 internal static class Http10Compatibility
 {
     /// <summary>Rewrites an HTTP/1.0 POST or PUT without a length as HTTP/1.1, where a missing length means no body. The request must have <c>Connection:

@@ -5,8 +5,8 @@ using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 
 namespace RaftStore.Server.Connections;
 
-/// <summary>Lets HTTP/1.1 and HTTP/2 share a port without TLS. Kestrel learns the protocol from TLS, and assumes HTTP/1.1 otherwise. So this class inspects the
-/// first bytes. If they are HTTP/2, it sets the connection features that TLS would have set.</summary>
+/// <summary>Lets HTTP/1.1 and HTTP/2 share a port without TLS. Kestrel learns the protocol from TLS, and assumes HTTP/1.1 otherwise. This class inspects the
+/// first bytes of each plaintext connection. For an HTTP/2 connection, the class sets the connection features that TLS would have set.</summary>
 internal static class Http2Detection
 {
     private static readonly FakeAlpnFeature Http2 = new();

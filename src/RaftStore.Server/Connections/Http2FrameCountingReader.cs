@@ -26,7 +26,7 @@ internal sealed class Http2FrameCountingReader(
     /// <inheritdoc/>
     public PipeWriter Output => transport.Output;
 
-    /// <summary>Inserts a new instance in front of Kestrel if the connection uses HTTP/2.</summary>
+    /// <summary>Inserts a frame-counting reader in front of Kestrel if the connection uses HTTP/2.</summary>
     /// <param name="maxStreams">How many streams the connection may have open.</param>
     public static void Attach(ConnectionContext connection, int maxStreams, ILogger log)
     {
@@ -82,8 +82,8 @@ internal sealed class Http2FrameCountingReader(
     /// <inheritdoc/>
     public override ValueTask CompleteAsync(Exception? exception = null) => transport.Input.CompleteAsync(exception);
 
-    /// <summary>Pauses reading, then closes the connection if it still exceeds the budget. The pause gives the server time to admit a gRPC call. Once it has,
-    /// the client's cancellations no longer count against the budget.</summary>
+    /// <summary>Pauses reading, then closes the connection if it still exceeds the budget. The pause gives the server time to admit a gRPC call. Once a gRPC
+    /// call is admitted, the client's cancellations no longer count against the budget.</summary>
     private async Task CloseIfFloodAsync(CancellationToken cancellationToken)
     {
         for (int waitedMs = 0; budget.IsFlood && waitedMs < PauseMs; waitedMs += PollIntervalMs)

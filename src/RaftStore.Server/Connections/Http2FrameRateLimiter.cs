@@ -15,7 +15,8 @@ namespace RaftStore.Server.Connections;
 /// <param name="maxStreams">How many streams the connection may have open.</param>
 internal sealed class Http2FrameRateLimiter(int maxStreams)
 {
-    /// <summary>How many unnecessary frames, such as empty DATA frames, a client may send per second. Ordinary clients send only a few.</summary>
+    /// <summary>How many unnecessary frames, such as empty DATA frames, a client may send per second. Ordinary clients send only a few unnecessary
+    /// frames.</summary>
     public const int WastePerSecond = 1000;
 
     private const int PrefaceBytes = 24;
@@ -31,8 +32,8 @@ internal sealed class Http2FrameRateLimiter(int maxStreams)
     /// <summary>The control frames that a client may always send per stream: a priority, a window update and a reset.</summary>
     private const int RepliesPerStream = 3;
 
-    /// <summary>The client may send one control frame for every this many bytes that the server sends. That allows two window updates even for the smallest
-    /// DATA frame (10 bytes).</summary>
+    /// <summary>The client may send one control frame for every this many bytes that the server sends. This ratio allows two window updates even for the
+    /// smallest DATA frame (10 bytes).</summary>
     private const int SentBytesPerReply = 5;
 
     private readonly byte[] _header = new byte[HeaderBytes];
@@ -60,8 +61,8 @@ internal sealed class Http2FrameRateLimiter(int maxStreams)
         WindowUpdate = 8,
     }
 
-    /// <summary>True if the frames in the current second exceed the budget. The value can become false again after <see cref="NoteGrpcCall"/>, which exempts
-    /// the client's resets and unserved streams.</summary>
+    /// <summary>True if the frames in the current second exceed the budget. <see cref="NoteGrpcCall"/> can make this property false again, because a gRPC
+    /// client's resets and unserved streams do not count.</summary>
     /// <remarks>The budget lets a client open the maximum number of streams at once, before any of them is served.</remarks>
     public bool IsFlood => _isGrpcClient ? _waste > WastePerSecond : _waste + _rapidResets > WastePerSecond || _unservedStreams > maxStreams + WastePerSecond;
 
@@ -69,8 +70,8 @@ internal sealed class Http2FrameRateLimiter(int maxStreams)
     /// malformed streams. Thread-safe.</summary>
     public void NoteRequest() => Interlocked.Increment(ref _requests);
 
-    /// <summary>Records that a gRPC call was admitted. The client may then cancel any number of calls. A cancelled call costs no more than a completed call,
-    /// and closing the connection would fail all the client's other calls. Thread-safe.</summary>
+    /// <summary>Records that a gRPC call was admitted. After one admitted call, the client may cancel any number of calls. A cancelled call costs no more than
+    /// a completed call, and closing the connection would fail all the client's other calls. Thread-safe.</summary>
     public void NoteGrpcCall() => _isGrpcClient = true;
 
     /// <summary>Counts the frames in the next bytes from the client. The bytes may begin or end in the middle of a frame.</summary>
@@ -132,7 +133,7 @@ internal sealed class Http2FrameRateLimiter(int maxStreams)
                 _readHasPing = true;
                 return false;
             case FrameType.Reset when stream > _lastStreamBeforeRead:
-                // Rapid reset (CVE-2023-44487): the client never wanted a response.
+                // Rapid reset (CVE-2023-44487): the client reset the stream right after opening it.
                 _rapidResets++;
                 return false;
             case FrameType.Reset or FrameType.WindowUpdate or FrameType.Priority:

@@ -10,7 +10,7 @@ internal sealed class SlowClientLimiter(int maxPermits)
     /// <summary>The most memory that a slow connection holds: Kestrel's 64 KiB buffer, 64 KiB for the next write, the read-ahead, and other overhead.</summary>
     private const int PermitBytes = 160 << 10;
 
-    /// <summary>Above this many slow connections, every slow connection gets the <see cref="ClientSocketOptions.ShortStallTimeout"/>.</summary>
+    /// <summary>If there are more than this many slow connections, all of them get the <see cref="ClientSocketOptions.ShortStallTimeout"/>.</summary>
     private const int MaxWithLongTimeout = 16;
 
     private readonly Lock _gate = new();
@@ -46,7 +46,7 @@ internal sealed class SlowClientLimiter(int maxPermits)
     }
 
     /// <summary>Takes a permit for a slow connection.</summary>
-    /// <returns>False if no permit is free. Otherwise the caller must release the permit with <see cref="Leave"/>.</returns>
+    /// <returns>False if no permit is free. After a successful call, the caller must release the permit with <see cref="Leave"/>.</returns>
     public bool TryEnter(ClientPipeWriter connection)
     {
         lock (_gate)

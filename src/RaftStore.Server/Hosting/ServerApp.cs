@@ -32,7 +32,7 @@ internal static class ServerApp
     /// <summary>The minimum read-ahead, which is the size of one Kestrel buffer.</summary>
     private const int MinReadAheadBytes = 4 << 10;
 
-    /// <summary>Sizes the read-ahead on a node with little memory: this many unfinished requests must fit into 1/16 of the memory.</summary>
+    /// <summary>On a node with little memory, the read-ahead is reduced so that this many unfinished requests fit into 1/16 of the memory.</summary>
     private const int UnfinishedRequests = 2000;
 
     private static readonly TimeSpan HeadersTimeout = TimeSpan.FromSeconds(10);
@@ -46,7 +46,7 @@ internal static class ServerApp
     /// <summary>Builds the app without starting it or writing to disk.</summary>
     public static WebApplication Build(ServerSettings settings, NodeHost host, ILoggerFactory loggers)
     {
-        // Require CR LF line endings, because HTTP parsers disagree on whether a bare LF ends a header. Kestrel's switch for this is process-wide.
+        // Require CR LF line endings, because HTTP parsers disagree on whether a bare LF ends a header. This Kestrel switch affects the whole process.
         AppContext.SetSwitch("Microsoft.AspNetCore.Server.Kestrel.DisableHttp1LineFeedTerminators", true);
         WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions { ApplicationName = "raftstore" });
         builder.Services.AddSingleton(loggers);
@@ -57,7 +57,7 @@ internal static class ServerApp
             sockets.CreateBoundListenSocket = ClientSocketOptions.Listen;
             sockets.MaxReadBufferSize = ReadAheadBytesFor(settings.MaxMemoryBytes);
 
-            // Requests run on the thread that completes the socket operation. That is safe in any host, because no handler blocks.
+            // Requests run on the thread that completes the socket operation. Inline scheduling is safe in any host, because no handler blocks.
             sockets.UnsafePreferInlineScheduling = true;
         });
         builder.WebHost.UseUrls([.. settings.Listen, .. settings.MetricsListen]);

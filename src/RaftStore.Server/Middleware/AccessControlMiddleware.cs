@@ -79,8 +79,8 @@ internal sealed class AccessControlMiddleware(
     }
 }
 
-/// <summary>Closes the connection if an unauthenticated client opens HTTP/2 streams too fast. A rejected stream still holds memory, so rejecting the requests
-/// one by one would not protect the node.</summary>
+/// <summary>Closes the connection if an unauthenticated client opens HTTP/2 streams too fast. Rejecting individual requests would not protect the node, because
+/// a rejected stream still holds memory.</summary>
 internal sealed class UnauthenticatedStreamLimiter(Authorizer permissions, ClientLimits limits)
 {
     /// <summary>Counts an unauthenticated request. Does nothing while authentication is disabled.</summary>

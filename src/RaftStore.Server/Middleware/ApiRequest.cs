@@ -5,7 +5,7 @@ using RaftStore.Services.Fairness;
 namespace RaftStore.Server.Middleware;
 
 /// <summary>The per-request state of the middleware, stored as a feature of the <see cref="HttpContext"/>.</summary>
-/// <param name="Target">The raw request target. Handlers take keys and names from it, never from the decoded path.</param>
+/// <param name="Target">The raw request target. Handlers take keys and names from the raw target, never from the decoded path.</param>
 /// <param name="Policy">The policy of the request's endpoint.</param>
 internal sealed record ApiRequest(RequestTarget Target, EndpointPolicy Policy)
 {
@@ -18,7 +18,7 @@ internal sealed record ApiRequest(RequestTarget Target, EndpointPolicy Policy)
     /// <summary>Who sent the request.</summary>
     public Caller Caller { get; set; }
 
-    /// <summary>Schedules the slices of a long response fairly; null until the caller is identified.</summary>
+    /// <summary>The fair queuing that lets a long response take turns with other requests; null until the caller is identified.</summary>
     public FairQueuing? Fairness { get; set; }
 
     /// <summary>The idempotency key and the fence from the headers; null if there are none.</summary>
@@ -33,10 +33,10 @@ internal sealed record ApiRequest(RequestTarget Target, EndpointPolicy Policy)
     /// <summary>The context for calls to the services.</summary>
     public ServiceCallContext Call => new(Caller, Permission) { Guard = Guard, Audit = Audit };
 
-    /// <summary>True if the request may come from an unauthenticated client. Such a request must be small, so that it cannot exhaust the memory budget that all
-    /// clients share.</summary>
+    /// <summary>True if the request may come from an unauthenticated client. An unauthenticated request must be small, so that it cannot exhaust the memory
+    /// budget that all clients share.</summary>
     public bool IsPublic => Permission == RequiredPermission.None || Caller.Refusal is not null;
 
-    /// <summary>Gets this feature from the context. The request must have passed <see cref="ExactRoutingMiddleware"/>.</summary>
+    /// <summary>Gets this feature from the context. The feature exists only after <see cref="ExactRoutingMiddleware"/> has run.</summary>
     public static ApiRequest Of(HttpContext context) => context.Features.GetRequiredFeature<ApiRequest>();
 }

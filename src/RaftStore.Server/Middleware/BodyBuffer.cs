@@ -6,7 +6,7 @@ namespace RaftStore.Server.Middleware;
 /// memory is allocated only as data arrives. The caller can ask for free space in front of the body. Reusable, but not thread-safe.</summary>
 internal sealed class BodyBuffer(RequestBodyBudget arriving) : IDisposable
 {
-    /// <summary>The size of a piece. It is small enough to stay off the large object heap.</summary>
+    /// <summary>The size of each piece in which a body is buffered. A piece is small enough to stay off the large object heap.</summary>
     private const int PieceBytes = 64 << 10;
 
     private readonly List<byte[]> _pieces = [];
@@ -14,7 +14,7 @@ internal sealed class BodyBuffer(RequestBodyBudget arriving) : IDisposable
     private int _prefixBytes;
     private int _length;
 
-    /// <summary>Bytes of the body so far.</summary>
+    /// <summary>The number of body bytes buffered so far.</summary>
     public int Length => _length;
 
     /// <summary>The bookkeeping for a body that has not arrived completely.</summary>
@@ -39,7 +39,7 @@ internal sealed class BodyBuffer(RequestBodyBudget arriving) : IDisposable
 
     /// <summary>Appends bytes to the body.</summary>
     /// <param name="isLast">True if these are the last bytes of the body.</param>
-    /// <returns>False if the memory budget for incomplete bodies is exhausted. In that case no bytes were added.</returns>
+    /// <returns>False if the memory budget for incomplete bodies is exhausted, in which case nothing is appended.</returns>
     public bool TryAppend(in ReadOnlySequence<byte> bytes, bool isLast)
     {
         if (!isLast || _pieces.Count > 0)

@@ -79,7 +79,7 @@ internal sealed class BodyReader(ServerSettings settings) : IDisposable
 
             if (!taken)
             {
-                // Close the connection. Otherwise the server would wait five more seconds for the rest of the body, which may never arrive.
+                // Close the connection, so that the server does not wait five more seconds for the rest of the body, which may never arrive.
                 context.Response.Headers.Connection = "close";
                 context.Response.OnCompleted(AbortSoonAsync, context);
                 return body.Arrival.AbortReason ?? new Problem(ProblemType.Overloaded, "Too many long values are arriving at once. Try again later.");
@@ -99,7 +99,7 @@ internal sealed class BodyReader(ServerSettings settings) : IDisposable
     }
 
     /// <summary>Removes Kestrel's limit for this body, because this class counts the bytes itself. Without a limit, Kestrel drains a rejected body for up to
-    /// five seconds. A client that sends its whole body before reading therefore gets the error response instead of a connection reset.</summary>
+    /// five seconds. Draining lets a client that sends its whole body before reading receive the error response instead of a connection reset.</summary>
     private static void RemoveKestrelLimit(HttpContext context)
     {
         if (context.Features.Get<IHttpMaxRequestBodySizeFeature>() is { IsReadOnly: false } feature)

@@ -3,7 +3,8 @@ namespace RaftStore.Server.Middleware;
 /// <summary>Sets the headers that every response has.</summary>
 internal sealed class CommonHeaders(NodeService node, ServerSettings settings)
 {
-    /// <summary>The cluster id header. In a response, it names this node's cluster. In a request, it names the cluster that the client expects.</summary>
+    /// <summary>The cluster id header. In a response, the header names this node's cluster. In a request, the header names the cluster that the client
+    /// expects.</summary>
     public const string ClusterHeader = "RaftStore-Cluster";
 
     /// <summary>The header with the name of the responding node.</summary>
@@ -13,7 +14,7 @@ internal sealed class CommonHeaders(NodeService node, ServerSettings settings)
     private const string LeaderHeader = "RaftStore-Leader";
     private const string TermHeader = "RaftStore-Term";
 
-    /// <summary>Cached header values for the leader and the term. They change only after an election or a membership change.</summary>
+    /// <summary>Cached header values for the leader and the term. The values change only after an election or a membership change.</summary>
     private LeaderHeaderCache _texts = LeaderHeaderCache.Unknown;
 
     /// <summary>The id of this node's cluster, which never changes; null until the cluster is bootstrapped.</summary>

@@ -20,7 +20,7 @@ internal enum RequiredNodeState
 internal interface IErrorFormat
 {
     /// <summary>Writes an error response.</summary>
-    /// <returns>False if the client expects another error format. The error is then written as <c>application/problem+json</c>.</returns>
+    /// <returns>False if the client expects another error format, in which case the error is written as <c>application/problem+json</c>.</returns>
     bool TryWrite(HttpContext context, Problem problem);
 
     /// <summary>Returns the audit outcome of the error that the handler wrote in this format. Returns null if the handler wrote no error.</summary>
@@ -34,7 +34,7 @@ internal sealed record EndpointPolicy
     /// <summary>The permission that the caller needs. The server does not start if an endpoint leaves this unset.</summary>
     public RequiredPermission? Permission { get; init; }
 
-    /// <summary>The node state that the endpoint requires. In any other state, the response is 503.</summary>
+    /// <summary>The node state that the endpoint requires. If the node is not in the required state, the response is 503.</summary>
     public RequiredNodeState NodeState { get; init; } = RequiredNodeState.Serving;
 
     /// <summary>The value of the label <c>route</c> in metrics, or of <c>method</c> for gRPC. Endpoints may share a name.</summary>
@@ -46,7 +46,7 @@ internal sealed record EndpointPolicy
     /// <summary>The format of the endpoint's errors; null for <c>application/problem+json</c>.</summary>
     public IErrorFormat? ErrorFormat { get; init; }
 
-    /// <summary>True if requests are neither rate-limited nor audited. Such an endpoint must be cheap and return no stored data.</summary>
+    /// <summary>True if requests are neither rate-limited nor audited. An unmetered endpoint must be cheap and return no stored data.</summary>
     public bool IsUnmetered { get; init; }
 
     /// <summary>Authenticated callers with this permission are exempt from the rate limit. If null, the endpoint's admin permission (if any) is used.</summary>
@@ -55,10 +55,10 @@ internal sealed record EndpointPolicy
     /// <summary>True if <see cref="HostFilter"/> does not apply.</summary>
     public bool AllowsAnyHost { get; init; }
 
-    /// <summary>True if <c>--metrics-listen</c> also serves the endpoint. No permission is required there.</summary>
+    /// <summary>True if <c>--metrics-listen</c> also serves the endpoint. Requests to the metrics port require no permission.</summary>
     public bool IsOnMetricsPort { get; init; }
 
-    /// <summary>True if unauthenticated requests reach the handler. The handler must then reject them (see <see cref="Caller.Refusal"/>).</summary>
+    /// <summary>True if unauthenticated requests reach the handler, which must reject them itself (see <see cref="Caller.Refusal"/>).</summary>
     public bool DefersAuthentication { get; init; }
 
     /// <summary>True if the handler is so quick that it may run on the socket's I/O thread.</summary>
@@ -98,7 +98,7 @@ internal static class EndpointConventions
     public static T AsLongRunning<T>(this T endpoint)
         where T : IEndpointConventionBuilder => endpoint.WithPolicy(policy => policy with { IsLongRunning = true });
 
-    /// <summary>Marks a health check or similar endpoint. Monitors may call it by any host name, at any rate and in any node state.</summary>
+    /// <summary>Marks a health check or similar endpoint. Monitors may call the endpoint by any host name, at any rate and in any node state.</summary>
     public static T AsProbe<T>(this T endpoint, bool isOnMetricsPort = true)
         where T : IEndpointConventionBuilder => endpoint.WithPolicy(
             policy => policy with { NodeState = RequiredNodeState.None, IsUnmetered = true, AllowsAnyHost = true, IsOnMetricsPort = isOnMetricsPort });

@@ -5,8 +5,8 @@ using RaftStore.Server.Connections;
 namespace RaftStore.Server.Middleware;
 
 /// <summary>Lets a request reach an endpoint only if the raw path and the method match exactly. Also creates the <see cref="ApiRequest"/>.</summary>
-/// <remarks>Endpoint routing ignores case and a trailing slash, and sees the path after Kestrel has decoded it and removed dot segments. Handlers and proxies
-/// use the raw path. Without this check, routing and a handler could disagree about what <c>/v1/kv/../status</c> means.</remarks>
+/// <remarks>Endpoint routing ignores case and a trailing slash, and sees the path after Kestrel has decoded it and removed dot segments. Handlers and proxies,
+/// unlike routing, use the raw path. Without this check, routing and a handler could disagree about what <c>/v1/kv/../status</c> means.</remarks>
 internal sealed class ExactRoutingMiddleware
 {
     private readonly RequestDelegate _next;
@@ -16,7 +16,7 @@ internal sealed class ExactRoutingMiddleware
     private readonly bool _hasMetricsPort;
 
     /// <summary>Validates the endpoints. The host calls this at startup, before it listens.</summary>
-    /// <param name="fallbackFormat">Writes the error for an unknown path, if the client uses that format.</param>
+    /// <param name="fallbackFormat">The error format to try for a request with an unknown path.</param>
     /// <exception cref="InvalidOperationException">An endpoint has no permission or no HTTP method.</exception>
     public ExactRoutingMiddleware(RequestDelegate next, EndpointDataSource endpoints, IErrorFormat fallbackFormat, ServerSettings settings)
     {

@@ -1,6 +1,6 @@
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Middleware that either rejects a request or passes it on. It allocates nothing unless the check has to wait.</summary>
+/// <summary>Middleware that either rejects a request or passes it on. The middleware allocates nothing unless the check has to wait.</summary>
 internal abstract class GuardMiddleware(RequestDelegate next)
 {
     /// <summary>Runs the check, and then the rest of the pipeline if the check passed.</summary>

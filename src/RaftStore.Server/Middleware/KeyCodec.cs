@@ -25,7 +25,7 @@ internal static class KeyCodec
 
     /// <summary>Decodes percent-encoding.</summary>
     /// <param name="text">ASCII text. The server checks that every request target is ASCII.</param>
-    /// <param name="plusIsSpace">True in a query, false in a path.</param>
+    /// <param name="plusIsSpace">True to decode <c>+</c> as a space, as in a query; false for a path.</param>
     /// <param name="length">Bytes written.</param>
     public static KeyDecodeResult DecodePercent(ReadOnlySpan<char> text, bool plusIsSpace, Span<byte> target, out int length)
     {

@@ -1,9 +1,10 @@
 namespace RaftStore.Server.Middleware;
 
-/// <summary>Redirects a request with <c>redirect=true</c> to the leader. This applies to all cluster-wide endpoints, but not to node-specific ones.</summary>
+/// <summary>Redirects a request with <c>redirect=true</c> to the leader. All cluster-wide endpoints support redirects, but node-specific endpoints do
+/// not.</summary>
 internal sealed class LeaderRedirectMiddleware(RequestDelegate next, NodeService node, CommonHeaders common)
 {
-    /// <summary>The name of the query parameter. No endpoint uses this name for another parameter.</summary>
+    /// <summary>The name of the query parameter. The name is reserved on all endpoints.</summary>
     public const string Parameter = "redirect";
 
     /// <summary>Redirects the request, or passes it on if this node is the leader or does not know the leader's address.</summary>

@@ -8,7 +8,7 @@ internal sealed class PendingRequestBody
 {
     public PendingRequestBody() => Node = new LinkedListNode<PendingRequestBody>(this);
 
-    /// <summary>This body's entry in the linked list of arriving bodies. It is in the list only while the body has memory reserved.</summary>
+    /// <summary>This body's entry in the linked list of arriving bodies. A body is in the list only while it has memory reserved.</summary>
     public LinkedListNode<PendingRequestBody> Node { get; }
 
     /// <summary>The reader of the request body. Aborting the body cancels the pending read, which wakes the request.</summary>

@@ -8,7 +8,7 @@ internal static class ProblemWriter
 {
     private static readonly Microsoft.Extensions.Primitives.StringValues Challenges = new(["Bearer realm=\"raftstore\"", "Basic realm=\"raftstore\""]);
 
-    /// <summary>Keeps quotation marks in messages readable.</summary>
+    /// <summary>JSON options with relaxed escaping, so that quotation marks in error messages stay readable.</summary>
     public static readonly JsonWriterOptions Options = new() { Encoder = System.Text.Encodings.Web.JavaScriptEncoder.UnsafeRelaxedJsonEscaping };
 
     /// <summary>Writes the whole response.</summary>

@@ -3,15 +3,15 @@ using System.Net;
 namespace RaftStore.Server.Middleware;
 
 /// <summary>Limits the memory for partly received bodies. A body that stops arriving is aborted. If memory is short, the body that has stalled longest is
-/// aborted to make space for a new body. So no client can hold memory by never finishing its request.</summary>
-/// <remarks>Kestrel's minimum data rate is not enough, because it is averaged from the start of the request. A client could send almost a whole megabyte at
-/// once and then stall for 15 minutes.</remarks>
+/// aborted to make space for a new body. As a result, no client can hold memory by never finishing its request.</summary>
+/// <remarks>Kestrel's minimum data rate is not enough, because it is averaged from the start of the request. With only an average rate, a client could send
+/// almost a whole megabyte at once and then stall for 15 minutes.</remarks>
 internal sealed class RequestBodyBudget : IDisposable
 {
     /// <summary>How many bytes must arrive to count as progress.</summary>
     public const int StepBytes = 4 << 10;
 
-    /// <summary>How many times a new body waits for memory before it is refused. The waits total less than a second.</summary>
+    /// <summary>How many times a new body waits for memory before it is refused. All retries together take less than a second.</summary>
     public const int MaxRetries = 3;
 
     /// <summary>A body without progress for this long is aborted. Even a slow client that sends 10 kB/s makes progress (<see cref="StepBytes"/>) more than
@@ -35,7 +35,7 @@ internal sealed class RequestBodyBudget : IDisposable
 
     /// <summary>Starts watching for stalled bodies.</summary>
     /// <param name="maxBytes">The maximum total memory of all bodies.</param>
-    /// <param name="isShortOfMemory">Returns true while no more partly received bodies may be admitted.</param>
+    /// <param name="isShortOfMemory">Returns true while memory is too low to admit another partly received body.</param>
     public RequestBodyBudget(long maxBytes, TimeProvider time, Func<bool> isShortOfMemory)
     {
         _maxBytes = maxBytes;
@@ -56,14 +56,14 @@ internal sealed class RequestBodyBudget : IDisposable
         }
     }
 
-    /// <summary>Computes the budget from the memory of the machine or container. The budget is 1/16 of that memory, up to 64 MiB. It is always large enough for
-    /// one body of the maximum length.</summary>
+    /// <summary>Computes the budget from the memory of the machine or container. The budget is 1/16 of that memory, up to 64 MiB. However, the budget is always
+    /// large enough for one body of the maximum length.</summary>
     public static long MaxBytesFor(long memoryBytes) => Math.Max(Kv.HardLimits.MaxValueBytes + (1 << 20), Math.Min(memoryBytes / 16, 64L << 20));
 
     /// <inheritdoc/>
     public void Dispose() => _timer.Dispose();
 
-    /// <summary>Waits before the next attempt to reserve memory. By then, a body that is stalled now can be aborted.</summary>
+    /// <summary>Waits before the next attempt to reserve memory. The wait is long enough for a currently stalled body to time out.</summary>
     public Task WaitForRetryAsync() => Task.Delay(StallTimeoutUnderPressure, _time);
 
     /// <summary>Reserves memory for more of a body, if necessary by aborting another body.</summary>
@@ -158,8 +158,8 @@ internal sealed class RequestBodyBudget : IDisposable
             return slowest;
         }
 
-        // No body is stalled, so evict a body of the client that holds the most memory. That client must hold more than the requesting client would after this
-        // reservation. Otherwise two clients with equal shares would keep evicting each other.
+        // No body is stalled, so evict a body of the client that holds the most memory. The evicted client must hold more memory than the requesting client
+        // would hold after this reservation. Without this rule, two clients with equal shares would keep evicting each other.
         (IPAddress client, long held) = _bytesByClient.MaxBy(entry => entry.Value);
         return held > _bytesByClient.GetValueOrDefault(newcomer.Client) + bytes ? _bodies.First(body => body.Client.Equals(client)) : null;
     }
@@ -171,7 +171,7 @@ internal sealed class RequestBodyBudget : IDisposable
         body.AbortReason = new Problem(type, why);
         Remove(body);
 
-        // This wakes the request, which frees the memory a moment later.
+        // Cancelling the read wakes the request, which frees the memory a moment later.
         body.Reader.CancelPendingRead();
     }
 

@@ -54,7 +54,7 @@ internal static class RequestFramingValidator
         catch (Exception exception) when (exception is InvalidOperationException
             || (exception is IOException and not (BadHttpRequestException or ConnectionResetException)))
         {
-            // This is how Kestrel reports a chunk size above 31 bits, or a trailer that is not text.
+            // Kestrel throws these exceptions for a chunk size above 31 bits, or for a trailer that is not text.
             throw new BadHttpRequestException("The body is malformed: a chunk is too large, or a trailer is not text.", exception);
         }
     }

@@ -8,7 +8,7 @@ using RaftStore.Server.Connections;
 namespace RaftStore.Server.Middleware;
 
 /// <summary>Wraps each request. Writes the error response, if any, and records the request in the metrics, the trace and the audit log.</summary>
-/// <remarks>One middleware does all this, because each middleware that awaits costs an allocation per request.</remarks>
+/// <remarks>These tasks share one middleware, because each middleware that awaits costs an allocation per request.</remarks>
 internal sealed class RequestScopeMiddleware(RequestDelegate next, NodeService node, CommonHeaders common, RequestTelemetry telemetry, ILoggerFactory loggers)
 {
     private readonly ILogger _log = loggers.CreateLogger("RaftStore.Http");
@@ -25,7 +25,7 @@ internal sealed class RequestScopeMiddleware(RequestDelegate next, NodeService n
         {
             if (!request.Policy.RunsInline)
             {
-                // A request starts on an I/O thread that serves many sockets. Move it to the thread pool.
+                // A request starts on an I/O thread that serves many sockets. Move the request to the thread pool.
                 await Task.CompletedTask.ConfigureAwait(ConfigureAwaitOptions.ForceYielding);
             }
 

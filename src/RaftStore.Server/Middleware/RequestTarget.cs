@@ -48,7 +48,7 @@ internal readonly struct RequestTarget
         return new RequestTarget(rawTarget, pathStart, mark < 0 ? rawTarget.Length : pathStart + mark);
     }
 
-    /// <summary>True if the path has a segment <c>.</c> or <c>..</c>; dots and slashes may be percent-encoded. Clients and proxies remove such segments, so the
+    /// <summary>True if the path has a segment <c>.</c> or <c>..</c>; dots and slashes may be percent-encoded. Clients and proxies remove dot segments, so the
     /// request would address a different key.</summary>
     public static bool HasDotSegment(ReadOnlySpan<char> path)
     {

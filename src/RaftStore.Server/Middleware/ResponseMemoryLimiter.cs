@@ -11,7 +11,7 @@ internal static class ResponseMemoryLimiter
     /// <summary>How many bytes of a long response are copied out of the store at a time. A single item may exceed this size.</summary>
     public const int ChunkBytes = 64 << 10;
 
-    /// <summary>The number of bytes between flushes. This is half of Kestrel's response buffer.</summary>
+    /// <summary>The number of bytes between flushes, which is half of Kestrel's response buffer.</summary>
     private const int SendBytes = 32 << 10;
 
     private static readonly TimeSpan Timeout = TimeSpan.FromSeconds(5);
@@ -24,7 +24,8 @@ internal static class ResponseMemoryLimiter
     public static async ValueTask<Problem?> HoldAsync(this MemoryLimiter responses, HttpContext context, long bytes) => bytes == 0
         ? null : Keep(responses, context, bytes, await responses.AcquireAsync(OwnerOf(context), bytes, Timeout, context.RequestAborted));
 
-    /// <summary>Charges already allocated response memory to the budget. Never waits for the budget, because the memory would stay in use meanwhile.</summary>
+    /// <summary>Charges already allocated response memory to the budget. If the budget is exhausted, the request fails at once, because waiting would keep the
+    /// allocated memory in use.</summary>
     /// <returns>Null, or the error to respond with.</returns>
     public static Problem? HoldOrRefuse(this MemoryLimiter responses, HttpContext context, long bytes)
         => Keep(responses, context, bytes, responses.TryAcquire(OwnerOf(context), bytes));
@@ -68,7 +69,8 @@ internal static class ResponseMemoryLimiter
     public static ScanTimeSlice NextTimeSlice(this HttpContext context) =>
         context.Features.Get<ApiRequest>() is { Fairness: { } fairness } request ? fairness.NextTimeSlice(request.Caller) : default;
 
-    /// <summary>Queues the parsing of a large JSON body like a scan, because it takes as much CPU time as one slice of a scan.</summary>
+    /// <summary>Waits in the fair queue before a large JSON body is parsed. Parsing a large body takes as much CPU time as one time slice of a range
+    /// scan.</summary>
     /// <returns>Null, or the error to respond with. The body counts towards the queue's memory while it waits.</returns>
     public static ValueTask<Problem?> WaitToParseAsync(this ApiRequest request, int bodyBytes) =>
         bodyBytes > ChunkBytes && request.Fairness is { } fairness ? fairness.FirstTimeSliceAsync(request.Call, bodyBytes) : default;

@@ -14,7 +14,8 @@ internal sealed class WriteGuardMiddleware(RequestDelegate next) : GuardMiddlewa
     /// <summary>The header that acknowledges a session's results.</summary>
     public const string AckHeader = "RaftStore-Session-Ack";
 
-    /// <summary>True if a request may have the guard headers. They are allowed on writes to the store, but not on changes to members or accounts.</summary>
+    /// <summary>True if a request may have the idempotency and fencing headers. These headers are allowed on writes to the store, but not on changes to members
+    /// or accounts.</summary>
     public static bool AppliesTo(string method, RequiredPermission permission) => ProblemWriter.IsWrite(method)
         && (permission & (RequiredPermission.Keys | RequiredPermission.Authenticated | RequiredPermission.Settings)) != RequiredPermission.None;
 

@@ -6,7 +6,7 @@ namespace RaftStore.Server.Telemetry;
 /// <summary>Exports our metrics under the names that etcd's alert rules use. <c>docs/monitoring.md</c> lists the differences.</summary>
 internal static class EtcdMetrics
 {
-    /// <summary>Adds the aliases. Their instruments must have been declared.</summary>
+    /// <summary>Adds the aliases. The original instruments must already be declared.</summary>
     /// <param name="methods">All gRPC methods that the server has.</param>
     public static void AddTo(PrometheusExporter exporter, IEnumerable<IMethod> methods)
     {
@@ -14,7 +14,7 @@ internal static class EtcdMetrics
         Add("etcd_disk_backend_commit_duration_seconds", "raftstore_raft_apply_duration_seconds");
         Add("etcd_disk_wal_fsync_duration_seconds", "raftstore_log_sync_duration_seconds");
 
-        // The two database sizes are equal, because RaftStore has no fragmentation. They exclude history, which is dropped when puts need the space.
+        // The two database sizes are equal, because RaftStore has no fragmentation. Both sizes exclude history, which is dropped when puts need the space.
         Add("etcd_mvcc_db_total_size_in_bytes", "raftstore_quota_live_bytes");
         Add("etcd_mvcc_db_total_size_in_use_in_bytes", "raftstore_quota_live_bytes");
         Add("etcd_network_peer_round_trip_time_seconds", "raftstore_peer_round_trip_duration_seconds");

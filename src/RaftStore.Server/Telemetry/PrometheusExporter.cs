@@ -33,8 +33,8 @@ internal sealed class PrometheusExporter : IDisposable
         _listener.Start();
     }
 
-    /// <summary>Exports an instrument under a second name too. This costs nothing between scrapes.</summary>
-    /// <param name="relabel">Maps the original's labels to the alias's labels. No two series may map to the same labels.</param>
+    /// <summary>Exports an instrument under a second name too. An alias costs nothing between scrapes.</summary>
+    /// <param name="relabel">Converts the labels of the original instrument into the labels of the alias. No two series may map to the same labels.</param>
     /// <exception cref="InvalidOperationException">The meter has no instrument named <paramref name="original"/>.</exception>
     public void AddAlias(string name, string original, Func<Tag[], Tag[]> relabel) =>
         _aliases.Enqueue(new MetricAlias(name, _families.Single(family => family.Name == original), relabel));

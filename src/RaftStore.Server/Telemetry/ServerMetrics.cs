@@ -13,7 +13,7 @@ using RaftStore.Services.Memory;
 
 namespace RaftStore.Server.Telemetry;
 
-/// <summary>The observable instruments, read at each scrape. To add one, add a line here, and regenerate <c>docs/reference/metrics.md</c>.</summary>
+/// <summary>The observable instruments, read at each scrape. To add an instrument, declare it here, and regenerate <c>docs/reference/metrics.md</c>.</summary>
 /// <param name="audit">Null without <c>--audit-log</c>.</param>
 /// <param name="backups">Null without <c>--backup-to</c>.</param>
 internal sealed class ServerMetrics(

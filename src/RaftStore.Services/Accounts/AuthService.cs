@@ -14,7 +14,7 @@ internal readonly record struct AuthDecision(AuthChange? Change, Problem? Proble
 }
 
 /// <summary>A new token.</summary>
-/// <param name="Token">The secret token. It cannot be retrieved later.</param>
+/// <param name="Token">The secret token. The secret cannot be retrieved later.</param>
 /// <param name="ExpiresMs">When the token expires, in milliseconds since 1970; 0 for never.</param>
 internal sealed record NewToken(string Token, long ExpiresMs);
 
@@ -95,8 +95,8 @@ internal sealed class AuthService(KvService store, Authorizer permissions, Passw
 
         (string? hash, Problem? unusable) = await makeHash(current!.FindUser(name));
 
-        // It is safe to propose as Caller.Cluster, because the callback authorizes the real caller. The change is applied only if the auth rules are still the
-        // ones that the callback checked.
+        // Proposing the change as Caller.Cluster is safe, because the callback authorizes the real caller. The change is applied only if the auth rules are
+        // still the ones that the callback checked.
         return unusable ?? await ChangeAsync(call with { Caller = Caller.Cluster }, rules => (condition, rules.FindUser(name)) switch
         {
             _ when AuthorizeUserChange(call, rules, name, roles) is { } denied => new AuthDecision(null, denied),
@@ -154,7 +154,7 @@ internal sealed class AuthService(KvService store, Authorizer permissions, Passw
     {
         asked.Audit?.NoteAbout(user);
 
-        // Use the cluster's latest users, because this node may be behind.
+        // Read the latest user accounts from the cluster, because this node may be behind.
         ServiceCallContext call = new(Caller.Cluster, RequiredPermission.Authenticated) { WaitsForLeader = asked.WaitsForLeader };
         (AuthView? rules, Problem? unread) = await ReadAsync(call);
         if (rules is null)

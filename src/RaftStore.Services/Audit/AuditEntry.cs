@@ -9,7 +9,8 @@ namespace RaftStore.Services.Audit;
 /// <param name="from">Where the request came from.</param>
 internal sealed class AuditEntry(AuditLog log, string action, string? who, string? from)
 {
-    /// <summary>The maximum number of keys or ranges per line. If a request needs more lines, all but its last have the outcome <c>continued</c>.</summary>
+    /// <summary>The maximum number of keys or ranges per line. If a request needs more lines, every line except the last has the outcome
+    /// <c>continued</c>.</summary>
     private const int MaxKeys = HardLimits.MaxPlainOperations;
 
     /// <summary>Paths and names are cut after this many characters, because an attacker may have chosen them.</summary>
@@ -20,7 +21,7 @@ internal sealed class AuditEntry(AuditLog log, string action, string? who, strin
     private long _revision;
     private bool _isWritten;
 
-    /// <summary>True if the caller used a machine token. A token and a user may have the same name.</summary>
+    /// <summary>True if the caller used a machine token. The caller's name alone is ambiguous, because a token and a user may have the same name.</summary>
     public bool IsOfToken { get; init; }
 
     /// <summary>True if the request may be part of a flood. The caller is either rate-limited, or anonymous while authentication is on.</summary>

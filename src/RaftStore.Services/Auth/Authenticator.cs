@@ -19,7 +19,7 @@ internal sealed class Authenticator(NodeHost host, Authorizer permissions, Passw
 
     private readonly ConditionalWeakTable<X509Certificate2, string> _names = [];
 
-    /// <summary>A cache of recently validated tokens. An entry is valid only until the auth rules change.</summary>
+    /// <summary>A cache of recently validated tokens. A cached token is trusted only until the auth rules change.</summary>
     private readonly ConcurrentDictionary<string, ValidatedToken> _known = new(StringComparer.Ordinal);
 
     /// <summary>Checks a name and a password.</summary>
@@ -75,7 +75,8 @@ internal sealed class Authenticator(NodeHost host, Authorizer permissions, Passw
         return new((known.Caller with { From = anonymous.From, Port = anonymous.Port }, null));
     }
 
-    /// <summary>Extends a login in the background. The new expiry includes an extra 1/8 of the TTL, so most requests need no log entry.</summary>
+    /// <summary>Extends a login in the background. Each extension adds an extra 1/8 of the TTL, so that most requests do not have to write another extension to
+    /// the log.</summary>
     private void Extend(ValidatedToken known)
     {
         (long nowMs, long extendedMs) = (NowMs, Volatile.Read(ref known.ExtendedMs));

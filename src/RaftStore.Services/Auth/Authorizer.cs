@@ -32,9 +32,9 @@ internal sealed class Authorizer(NodeHost host)
     /// <summary>Records that this node has confirmed with a quorum that its state is current.</summary>
     public void NoteCaughtUp() => _hasCaughtUp = true;
 
-    /// <summary>Checks that this node's auth rules are recent enough to authorize a stale read. If authentication is disabled in those rules, a restarted node
-    /// must catch up first: authentication may have been enabled while the node was down. A node with no leader, users or tokens is exempt, because its data
-    /// was never protected.</summary>
+    /// <summary>Checks that this node's auth rules are recent enough to authorize a stale read. If a restarted node's rules have authentication disabled, the
+    /// node must catch up first. Authentication may have been enabled while the node was down. A node with no leader, users or tokens need not catch up,
+    /// because its data was never protected.</summary>
     /// <returns>Null if this node's auth rules can be used.</returns>
     public Problem? CheckCaughtUp()
     {

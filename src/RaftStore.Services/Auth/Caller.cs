@@ -9,10 +9,11 @@ namespace RaftStore.Services.Auth;
 /// <param name="From">The connection's remote address. Headers such as <c>X-Forwarded-For</c> are ignored, because a client can write anything there.</param>
 internal readonly record struct Caller(long Account, string? Name, IPAddress? From = null)
 {
-    /// <summary>The connection's remote port. It distinguishes connections from the same address.</summary>
+    /// <summary>The connection's remote port. The port distinguishes connections from the same address.</summary>
     public int Port { get; init; }
 
-    /// <summary>A hash of the connection. It is seeded per process, so a client cannot choose a port that shares the queues of another connection.</summary>
+    /// <summary>A hash of the connection. The hash is seeded per process, so a client cannot choose a port that shares the queues of another
+    /// connection.</summary>
     public int Connection => HashCode.Combine(From, Port);
 
     /// <summary>The revision of the password or token that the caller presented; see <see cref="AuthAccount"/>.</summary>

@@ -83,8 +83,8 @@ internal sealed partial class PasswordHashing : IDisposable
         return turn.IsAcquired ? (await Task.Run(() => _hasher.HashPassword("", password)), null) : (null, TooBusy());
     }
 
-    /// <summary>True if the password was verified recently and is still current. Always false if the address has too many failed logins. Otherwise an attacker
-    /// could use this cache to bypass the limits of <see cref="CheckAsync"/>.</summary>
+    /// <summary>True if the password was verified recently and is still current. The result is always false if the client's address has too many failed logins.
+    /// An attacker therefore cannot use the password cache to bypass the limits of <see cref="CheckAsync"/>.</summary>
     public bool Remembers(AuthAccount account, string password, IPAddress? from)
     {
         (string, IPAddress) who = (account.Name, from ?? IPAddress.None);

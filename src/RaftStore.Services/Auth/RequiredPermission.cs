@@ -31,6 +31,7 @@ internal enum RequiredPermission
     /// <summary>The caller must be authenticated, and be allowed to read or write the requested keys. Each key is checked later, on access.</summary>
     Keys = 1 << 7,
 
-    /// <summary>Modifies an admin permission: a user who lacks it may still act on their own account. The handler must check whose account it is.</summary>
+    /// <summary>Combined with an admin permission, lets users without that permission act on their own account. The handler must check that the account belongs
+    /// to the caller.</summary>
     OrSelf = 1 << 8,
 }

@@ -12,7 +12,7 @@ internal readonly record struct ServiceCallContext(Caller Caller, RequiredPermis
     /// <summary>The idempotency key and fencing token of a write; null if there are none.</summary>
     public WriteGuard? Guard { get; init; }
 
-    /// <summary>True to keep waiting while no leader is known, as etcd does. The limit is the request timeout plus two election timeouts.</summary>
+    /// <summary>True to keep waiting while no leader is known, as etcd does. The call waits at most the request timeout plus two election timeouts.</summary>
     public bool WaitsForLeader { get; init; }
 
     /// <summary>The audit entry that records which keys the call accesses; null if the call is not audited.</summary>
@@ -21,7 +21,7 @@ internal readonly record struct ServiceCallContext(Caller Caller, RequiredPermis
     /// <summary>True if the call renews a lease. Renewals do not queue behind ordinary requests.</summary>
     public bool IsRenewal { get; init; }
 
-    /// <summary>The deadline of this call if it starts at the given time. Both are in milliseconds on the node's clock.</summary>
+    /// <summary>The deadline of this call if it starts at the given time. The start time and the deadline are in milliseconds on the node's clock.</summary>
     public long DeadlineFrom(long nowMs, ServerSettings settings) =>
         Math.Min(DeadlineMs, nowMs + settings.RequestTimeoutMs + (WaitsForLeader ? 2L * settings.MinElectionTimeoutMs : 0));
 }

@@ -6,7 +6,8 @@ using RaftStore.Node;
 
 namespace RaftStore.Services.Backup;
 
-/// <summary>Decides when this node takes a backup, archives changes and prunes, and reports failures. It exists only with <c>--backup-to</c>.</summary>
+/// <summary>Decides when this node takes a backup, archives changes and prunes, and reports failures. The scheduler exists only if <c>--backup-to</c> is
+/// set.</summary>
 /// <remarks>Progress is read from the backup target, so it survives a restart or a leader change. Normally the leader does the work. A follower takes over if
 /// its own backup target shows that the work is overdue (ADR 30). All work runs on one dedicated thread, so a target that hangs blocks nothing else. The public
 /// members are thread-safe.</remarks>
@@ -19,7 +20,7 @@ internal sealed class BackupScheduler
     /// <summary>How often <see cref="BackupWriter.Watch"/> runs. The interval determines the precision of the timestamps of archived changes.</summary>
     private const int WatchIntervalMs = 100;
 
-    /// <summary>A follower takes over a due full backup only after waiting this many times the expected upload time.</summary>
+    /// <summary>Before a follower takes over an overdue full backup, it waits for the expected upload time multiplied by this number.</summary>
     private const int SlowestUpload = 10;
 
     /// <summary>The time without a response after which the target is considered unresponsive. Requests to S3 time out earlier, but a network file system may
@@ -50,7 +51,7 @@ internal sealed class BackupScheduler
     private ArchiveFile? _justVerified;
     private string? _loggedError;
 
-    // The changes and the backup that a follower is waiting for the leader to write, and when each wait began.
+    // On a follower: the changes and the backup that the leader is expected to write, and since when each has been expected.
     private (long Revision, long SinceMs) _expectedChanges;
     private (ArchiveFile? After, long SinceMs)? _expectedBackup;
 
@@ -103,7 +104,7 @@ internal sealed class BackupScheduler
     private long GraceMs => _settings.BackupArchiveIntervalMs + PollMs
         + (PollMs / 3 * _host.Members!.Members.Count(member => (member.IsReadReplica, member.Id.Value).CompareTo((_host.IsReadReplica, _host.Id.Value)) < 0));
 
-    /// <summary>Returns the state. A follower first lists the target, unless it has just done so.</summary>
+    /// <summary>Returns the backup status. A follower first lists the files in the backup target, unless it has just done so.</summary>
     public async Task<BackupStatus> DescribeAsync()
     {
         if (!_isLeader && _list.Error is null && NowMs >= Volatile.Read(ref _listedMs) + _settings.BackupArchiveIntervalMs)
@@ -117,7 +118,7 @@ internal sealed class BackupScheduler
         return Status;
     }
 
-    /// <summary>Starts the thread. Call it once, after the node has started.</summary>
+    /// <summary>Starts the thread. Call this method once, after the node has started.</summary>
     public void Start()
     {
         _stopped = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -254,7 +255,8 @@ internal sealed class BackupScheduler
         bool hasNewTables = ChangeArchiveWriter.HashOfTables(view) != _writer.ArchivedTables;
         if (!_isLeader)
         {
-            // ArchivedTables is zero until this node writes to the target. Until then, the node cannot tell whether the users and settings are archived.
+            // ArchivedTables is zero until this node writes to the target. Before its first write, the node cannot tell whether the users and settings are
+            // archived.
             return _stopping.IsCancellationRequested
                 ? archived < view.Revision || (hasNewTables && _writer.ArchivedTables != UInt128.Zero)
                 : archived < _expectedChanges.Revision && NowMs >= _expectedChanges.SinceMs + GraceMs;
@@ -293,7 +295,8 @@ internal sealed class BackupScheduler
         bool isUnscheduled = DateTime.UtcNow < LastSuccess?.AddMilliseconds(_settings.BackupIntervalMs);
         _justVerified = _writer.WriteBackup(ArchiveMeanwhile);
 
-        // Rate-limit unscheduled backups. Otherwise repeated gaps in the archive could trigger so many backups that all older ones are pruned within minutes.
+        // Rate-limit unscheduled backups. Without a limit, repeated gaps in the archive could trigger so many backups that all older ones are pruned within
+        // minutes.
         _nextUnscheduledMs = isUnscheduled ? NowMs + (_settings.BackupIntervalMs / 4) : _nextUnscheduledMs;
     }
 

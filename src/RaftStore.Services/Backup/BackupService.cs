@@ -9,7 +9,8 @@ namespace RaftStore.Services.Backup;
 /// <summary>Captures the state for backups, and limits the number of concurrent backups. Both APIs use this service.</summary>
 internal sealed class BackupService(NodeHost host, Authorizer permissions, ServerSettings settings)
 {
-    /// <summary>The timeout for a backup client that stops reading. It is long, because the client's disk may stall and few backups run at once.</summary>
+    /// <summary>The timeout for a backup client that stops reading. The timeout is long, because the client's disk may stall and few backups run at
+    /// once.</summary>
     public static readonly TimeSpan StallTimeout = TimeSpan.FromMinutes(1);
 
     /// <summary>The maximum number of concurrent backups. Each backup keeps old versions in memory and keeps a processor busy with checksums.</summary>

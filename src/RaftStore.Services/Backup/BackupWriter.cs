@@ -17,20 +17,22 @@ namespace RaftStore.Services.Backup;
 /// <param name="stopping">Abandons a full backup.</param>
 internal sealed class BackupWriter(NodeHost host, ServerSettings settings, BackupArchive archive, ILogger log, CancellationToken stopping)
 {
-    /// <summary>Changes may be written this many times faster than a full backup, because the archive must keep up with the clients.</summary>
+    /// <summary>The rate limit for archiving changes is this many times the rate limit for a full backup, because the archive must keep up with the
+    /// clients.</summary>
     private const int ChangesSpeedup = 4;
 
-    /// <summary>A backup must leave this much space free on the data disk, plus twice the store's size for the node's snapshots.</summary>
+    /// <summary>A backup must leave this much space free on the data disk. In addition, twice the store's size must stay free for the node's
+    /// snapshots.</summary>
     private const long ReservedBytes = 256 << 20;
 
     private readonly ChangeTimeEstimator _clock = new();
     private volatile IReadOnlyList<ArchiveFile> _backups = [];
     private long _archived;
 
-    // The revision at which archiving stopped because the next changes were compacted. If it equals _archived, a full backup is needed.
+    // The revision at which archiving stopped because the next changes were compacted. If this revision equals _archived, a full backup is needed.
     private long _stuckAt;
 
-    // Keeps the changes that are not archived yet in memory, even if a client compacts them.
+    // Keeps unarchived changes in memory, even if a client compacts them.
     private KvReader? _unarchived;
     private volatile KvReader? _captured;
     private double _pausedUntilMs;
@@ -42,7 +44,7 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
     /// <summary>The newest revision that can be restored; 0 if there is no backup.</summary>
     public long ArchivedRevision => Volatile.Read(ref _archived);
 
-    /// <summary>True if only a new full backup can continue the archive: there is none yet, or the next changes were compacted.</summary>
+    /// <summary>True if archiving needs a new full backup, because no backup exists yet or the next changes were compacted.</summary>
     public bool NeedsBackup => ArchivedRevision == Volatile.Read(ref _stuckAt);
 
     /// <summary>True if no new full backup is needed, and this node's key file can read the newest backup. A restore uses a single key file for both the backup
@@ -98,7 +100,8 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
         Volatile.Write(ref _archived, archived);
     }
 
-    /// <summary>Archives all changes after <see cref="ArchivedRevision"/>. If some are compacted, <see cref="CanArchive"/> becomes false instead.</summary>
+    /// <summary>Archives all changes after <see cref="ArchivedRevision"/>. If some of the changes are compacted, <see cref="CanArchive"/> becomes false
+    /// instead.</summary>
     public void WriteChanges()
     {
         long after = _archived;
@@ -142,7 +145,7 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
     }
 
     /// <summary>Takes a full backup, and verifies it.</summary>
-    /// <param name="meanwhile">Called often, so that changes are archived during a long backup.</param>
+    /// <param name="meanwhile">A callback that runs often, so that changes can still be archived during a long backup.</param>
     public ArchiveFile WriteBackup(Action meanwhile)
     {
         long startedMs = NodeClock.SystemMs;
@@ -152,7 +155,7 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
         CheckSpace(view, view.UsedBytes);
         if (CanArchive)
         {
-            // Archive the pending changes first. Otherwise they could be skipped, because archiving may resume from the new backup's revision.
+            // Archive the pending changes first. Archiving may resume from the new backup's revision, which would skip any changes that are still pending.
             WriteChanges();
         }
 
@@ -221,13 +224,13 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
         return unarchived;
     }
 
-    /// <summary>Captures a state with every acknowledged write. Otherwise the backups of an isolated node could displace newer ones.</summary>
+    /// <summary>Captures a state with every acknowledged write. With a stale state, an isolated node's backups could displace newer backups.</summary>
     private CapturedState Capture() => OutcomeMapper.OfRead(Wait(Replica.ConfirmReadAsync(DeadlineMs))) is { } refused
         ? throw new BackupException(BackupError.Unavailable, refused.Detail.TrimEnd('.'))
         : Wait(Replica.CaptureAsync()) ?? throw new BackupException(BackupError.Unavailable, "this node is quarantined, overloaded or loading a snapshot");
 
-    /// <summary>Throws if the backup would fill the data directory's disk, which would stop writes. The target is assumed to share that disk if both file
-    /// systems have the same total size.</summary>
+    /// <summary>Throws if the backup would fill the data directory's disk, which would stop writes. The backup target is assumed to be on the data disk if both
+    /// file systems have the same total size.</summary>
     private void CheckSpace(KvView view, long fileBytes)
     {
         string? existing = archive.Directory;
@@ -246,7 +249,7 @@ internal sealed class BackupWriter(NodeHost host, ServerSettings settings, Backu
     }
 
     /// <summary>Sleeps to keep to <c>--backup-rate</c>. Many short pauses disturb requests less than a few long bursts.</summary>
-    /// <param name="reader">The reader in use. If it retains compacted versions while memory is low, the pause is skipped.</param>
+    /// <param name="reader">The reader in use. The pause is skipped if memory is low and the reader retains compacted versions.</param>
     private void Pause(int bytes, KvReader? reader)
     {
         NoteProgress();

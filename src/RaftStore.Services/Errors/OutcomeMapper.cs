@@ -6,7 +6,8 @@ namespace RaftStore.Services.Errors;
 /// <summary>The only place that turns the outcome of a request into an error response.</summary>
 internal static class OutcomeMapper
 {
-    /// <summary>The retry delay for a write that exceeded a prefix quota. It is only a backoff: the server cannot know when space will be freed.</summary>
+    /// <summary>The retry delay for a write that exceeded a prefix quota. The delay is fixed, because the server cannot know when space will be
+    /// freed.</summary>
     private const int QuotaRetrySeconds = 30;
 
     /// <summary>The error for a request that needs a newer rules version than the cluster uses.</summary>
@@ -44,7 +45,7 @@ internal static class OutcomeMapper
     public static Problem ShuttingDown() => new(ProblemType.ShuttingDown, "This node is shutting down. Ask another node.");
 
     /// <summary>The error for a read that could not be confirmed.</summary>
-    /// <returns>Null if it was confirmed.</returns>
+    /// <returns>Null if the read was confirmed.</returns>
     public static Problem? OfRead(RefusalReason reason) => OfRefusal(reason, isWrite: false);
 
     /// <summary>The error for a write that was not proposed, because the linearizable read before it failed.</summary>
@@ -103,7 +104,7 @@ internal static class OutcomeMapper
             "The session of this Idempotency-Key has ended, or the result of the request is forgotten: an earlier try may have been applied, this one was not. "
             + "Read the keys, then continue with a new session (POST /v1/sessions). To write without a session, use a key that is not NUMBER.NUMBER."),
 
-        // The result's Version is 1 if the failure branch ran; see KvResult.Within.
+        // A forgotten result reuses its Version field as a flag: 1 means that the transaction's failure branch ran.
         KvStatus.ResultForgotten => new Problem(ProblemType.ResultForgotten,
             result.Version == 0
                 ? $"This write was applied by revision {result.Revision}, but its response was too long to keep. Read the keys."
@@ -158,7 +159,7 @@ internal static class OutcomeMapper
         _ => throw new ArgumentOutOfRangeException(nameof(reason), reason, "Not a reason."),
     };
 
-    /// <summary>The error for a caller without the permission. It does not reveal whether the resource exists.</summary>
+    /// <summary>The error for a caller without the permission. The error does not reveal whether the resource exists.</summary>
     public static Problem Denied(bool isAuthenticated) => isAuthenticated
         ? new Problem(ProblemType.Forbidden, "You lack the permission for this request. A user with the permission 'auth' can give you a suitable role.")
         : new Problem(ProblemType.Unauthenticated, "Authenticate with a token, a user name and password, or a client certificate.");

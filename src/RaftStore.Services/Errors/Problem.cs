@@ -8,7 +8,7 @@ internal sealed record Problem(ProblemType Type, string Detail)
     /// <summary>For 405: the methods that are allowed.</summary>
     public string? Allow { get; init; }
 
-    /// <summary>For 412: the key's mod revision, or 0 if there is no such key; -1 for no <c>ETag</c>.</summary>
+    /// <summary>The key's mod revision for the <c>ETag</c> of a 412 response; 0 if the key does not exist. Set to -1 to omit the header.</summary>
     public long CurrentRevision { get; init; } = -1;
 
     /// <summary>For a missing key: the revision at which the key was deleted, or 0 if history does not contain the deletion.</summary>

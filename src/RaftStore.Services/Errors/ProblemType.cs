@@ -7,7 +7,7 @@ namespace RaftStore.Services.Errors;
 /// <param name="Name">What follows <c>urn:raftstore:error:</c>.</param>
 internal sealed record ProblemType(string Name, string Title, int Status)
 {
-    /// <summary>The prefix of every <c>type</c>.</summary>
+    /// <summary>The URN prefix of the <c>type</c> field in every error response.</summary>
     public const string UrnPrefix = ErrorTypes.Prefix;
 
     public static readonly ProblemType InvalidRequest = new("invalid-request", "The request is malformed", 400);
@@ -79,6 +79,6 @@ internal sealed record ProblemType(string Name, string Title, int Status)
         NotReady, NotCaughtUp, TooStale, NotProposed, Timeout, DiskFull, LeaseLimit, QuotaReached, PrefixQuotaReached,
     ];
 
-    /// <summary>True if a write that ends with this error may have been applied. After any other error the write was not applied.</summary>
+    /// <summary>True if a write that ends with this error may have been applied. False if the write was certainly not applied.</summary>
     public bool LeavesOutcomeUnknown => Status is 500 or 504 || this == SessionExpired || this == ResultForgotten;
 }

@@ -13,7 +13,7 @@ internal sealed partial class FairQueuing : IDisposable
     /// <summary>The lowest concurrency limit, in seats. 256 small requests fill a group commit, and take a few milliseconds to apply.</summary>
     private const long MinSeats = 256;
 
-    /// <summary>The highest concurrency limit, in seats. It allows 150,000 small requests per second at a commit latency of 200 ms.</summary>
+    /// <summary>The highest concurrency limit, in seats. This limit allows 150,000 small requests per second at a commit latency of 200 ms.</summary>
     private const long MaxSeats = 32 << 10;
 
     /// <summary>A scan is charged one unit of cost for this much CPU time.</summary>
@@ -57,7 +57,7 @@ internal sealed partial class FairQueuing : IDisposable
     /// <param name="bytes">The length of the command; 0 for a read.</param>
     public AdmissionTicket Admit(in ServiceCallContext call, long cost, int bytes)
     {
-        // The node's own writes are exempt. They either renew a batch of leases, or clean up after an already admitted request.
+        // The node's own writes are exempt from queuing. Internal writes only renew leases, or clean up after a request that was already admitted.
         if (!_isEnabled || call.Caller.Account == AuthAccount.ClusterNumber)
         {
             return default;
@@ -73,7 +73,8 @@ internal sealed partial class FairQueuing : IDisposable
     /// while it waits for a slow client.</summary>
     public ScanTimeSlice NextTimeSlice(in Caller caller) => new(IsPoolIdle() ? null : Scan(caller, maxWaitMs: null));
 
-    /// <summary>Like <see cref="NextTimeSlice"/>, but may reject the request. Use it only before the response has begun.</summary>
+    /// <summary>Waits for a long read's first time slice. Unlike <see cref="NextTimeSlice"/>, this method may reject the request. Call this method only before
+    /// the response has begun.</summary>
     /// <param name="bytes">The memory that the request holds while it waits.</param>
     /// <returns>Null, or the error to respond with.</returns>
     public async ValueTask<Problem?> FirstTimeSliceAsync(ServiceCallContext call, int bytes = 0)
@@ -82,7 +83,7 @@ internal sealed partial class FairQueuing : IDisposable
         return queued is null || await queued ? null : Explain(queued);
     }
 
-    /// <summary>The error for a rejected request. Also writes a throttled log line.</summary>
+    /// <summary>Builds the error for a rejected request, and logs the rejection at a limited rate.</summary>
     public Problem Explain(QueuedRequest rejected)
     {
         (string client, string level) = (rejected.Flow.Client, rejected.Level.Name);
@@ -117,7 +118,8 @@ internal sealed partial class FairQueuing : IDisposable
         "This node is overloaded, and rejects requests of {Client} in the queue for {Level}, {Rejected} so far. kvctl top shows who is waiting")]
     private static partial void LogRejected(ILogger logger, string client, string level, long rejected);
 
-    /// <summary>Limits queuing to 3/4 of the remaining time. A write proposed just before its deadline would time out with an unknown outcome.</summary>
+    /// <summary>Limits queuing to 3/4 of the remaining time. Without this limit, a write could be proposed just before its deadline, and time out with an
+    /// unknown outcome.</summary>
     private long MaxWaitMs(in ServiceCallContext call) => (call.DeadlineFrom(_host.Clock.NowMs, _settings) - _host.Clock.NowMs) * 3 / 4;
 
     /// <summary>True if the caller may continue on its pool thread without queuing, because no other work is waiting for a thread.</summary>

@@ -15,7 +15,7 @@ internal static class HeldLocks
     /// <summary>The maximum number of claims listed per lock: the holder and ten waiters.</summary>
     private const int MaxClaims = 11;
 
-    /// <summary>The maximum number of locks, of leases and of leased keys that one request examines. It keeps a scan to a few milliseconds.</summary>
+    /// <summary>The maximum number of locks, of leases and of leased keys that one request examines. This limit keeps a scan to a few milliseconds.</summary>
     private const int MaxExamined = 50_000;
 
     /// <summary>Finding the holder of an etcd lock reads its whole queue. A prefix with more keys than this is not treated as a lock.</summary>
@@ -40,7 +40,8 @@ internal static class HeldLocks
         return [.. found.OrderBy(held => held.Name, StringComparer.Ordinal).Take(limit)];
     }
 
-    /// <summary>Finds etcd's locks and elections. Their keys have the form <c>NAME/LEASE</c>, where <c>LEASE</c> is the key's lease id in hex.</summary>
+    /// <summary>Finds etcd's locks and elections. The keys of an etcd lock or election have the form <c>NAME/LEASE</c>, where <c>LEASE</c> is the key's lease
+    /// id in hex.</summary>
     /// <returns>The <c>NAME/</c> prefixes, as Latin-1 strings.</returns>
     private static SortedSet<string> FindEtcdQueues(KvView view, out bool isCut)
     {

@@ -15,7 +15,8 @@ internal sealed class KeyTreeService(TimeProvider? time = null) : IDisposable
 {
     internal const int MaxLargest = 20;
 
-    /// <summary>How long a result is cached, per key scanned. A million keys give one minute, so scans use well below 1% of a core.</summary>
+    /// <summary>How long a result is cached, per key scanned. A scan of a million keys is cached for one minute, so scans use well below 1% of a
+    /// core.</summary>
     internal static readonly TimeSpan CachedPerKey = TimeSpan.FromMicroseconds(60);
 
     /// <summary>The maximum number of cached scan results, which is enough for a few open dashboards.</summary>
@@ -31,7 +32,7 @@ internal sealed class KeyTreeService(TimeProvider? time = null) : IDisposable
     private readonly SemaphoreSlim _scanning = new(1);
     private volatile CachedPrefixUsage[] _cache = [];
 
-    /// <summary>Lists one level below a prefix. Each entry takes O(log n), however many keys are below it.</summary>
+    /// <summary>Lists one level below a prefix. Listing one entry takes O(log n) time, regardless of the number of keys below the entry.</summary>
     /// <param name="from">The first key to consider; empty for the first page.</param>
     /// <param name="next">The value of <paramref name="from"/> for the next page; null on the last page.</param>
     public static List<PrefixNode> List(KvReader reader, byte[] prefix, byte[] from, int limit, out byte[]? next)
@@ -117,7 +118,8 @@ internal sealed class KeyTreeService(TimeProvider? time = null) : IDisposable
         return first;
     }
 
-    /// <summary>Finds the end of a key's next level, which is the first slash after the prefix. If there is no slash, the level is the whole key.</summary>
+    /// <summary>Finds the end of a key's next level, which is the first slash after the prefix. If no slash follows the prefix, the level ends at the end of
+    /// the key.</summary>
     private static (int Length, bool IsPrefix) LevelOf(ReadOnlySpan<byte> key, int prefixLength) =>
         key[prefixLength..].IndexOf((byte)'/') is >= 0 and int slash ? (prefixLength + slash + 1, true) : (key.Length, false);
 
@@ -126,7 +128,8 @@ internal sealed class KeyTreeService(TimeProvider? time = null) : IDisposable
 
     private sealed record CachedPrefixUsage(byte[] Prefix, PrefixUsage Usage, long Timestamp);
 
-    /// <summary>Sums the sizes of sorted keys by subtree. Subtrees arrive one after another, so only the current one and the largest ones are stored.</summary>
+    /// <summary>Sums the sizes of sorted keys by subtree. The keys of a subtree are adjacent, so only the current subtree and the largest subtrees are
+    /// stored.</summary>
     private sealed class LargestPrefixTracker(int prefixLength)
     {
         private readonly PriorityQueue<PrefixNode, long> _largest = new();

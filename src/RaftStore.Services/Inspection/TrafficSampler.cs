@@ -30,7 +30,7 @@ internal readonly record struct SampledKey(string Latin1, bool IsPrefix)
 internal readonly record struct SampledClient(string? Name, IPAddress? Address);
 
 /// <summary>Estimated accesses to keys, most frequent first.</summary>
-/// <param name="DurationMs">The time that the counts cover.</param>
+/// <param name="DurationMs">How long traffic was sampled for this estimate, in milliseconds.</param>
 internal sealed record TrafficEstimate(
     long DurationMs, IReadOnlyList<(SampledKey Item, long Reads, long Writes)> Keys, IReadOnlyList<(SampledClient Item, long Reads, long Writes)> Clients);
 
@@ -47,7 +47,8 @@ internal sealed class TrafficSampler(TimeProvider? time = null)
     /// <summary>Above this request rate, only a random share of requests is sampled. A key with 1% of the load still gets 100 samples per window.</summary>
     internal const int MaxSamplesPerSecond = 2000;
 
-    /// <summary>The number of counters for keys, and for clients. This is enough to find every key or client with over 0.4% of the accesses.</summary>
+    /// <summary>The number of counters for keys, and for clients. These counters are enough to find every key or client with over 0.4% of the
+    /// accesses.</summary>
     internal const int Counters = 256;
 
     private readonly TimeProvider _time = time ?? TimeProvider.System;
@@ -62,7 +63,8 @@ internal sealed class TrafficSampler(TimeProvider? time = null)
         _current is { } window && Random.Shared.Next(window.Stride) == 0 && caller.Account != AuthAccount.ClusterNumber
             ? Observe(window, new SampledClient(caller.Name, caller.From)) : null;
 
-    /// <summary>Returns the last complete window, or the current window if none is complete yet. Also starts or extends sampling.</summary>
+    /// <summary>Returns the last complete window, or the current window if none is complete yet. Each call starts sampling, or keeps sampling active for
+    /// longer.</summary>
     public TrafficEstimate Read()
     {
         lock (_gate)

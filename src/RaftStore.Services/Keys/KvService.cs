@@ -13,17 +13,19 @@ using RaftStore.Services.Limits;
 
 namespace RaftStore.Services.Keys;
 
-/// <summary>Serves reads and writes for every API, and enforces permissions, limits, consistency and timeouts. An API only parses the request, calls this
-/// service from any thread, and writes the response. The node must be bootstrapped.</summary>
+/// <summary>Serves reads and writes for every API, and enforces permissions, limits, consistency and timeouts. The API handlers only parse requests and write
+/// responses, and may call this service from any thread. The node must be bootstrapped.</summary>
 internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota quota, TrafficSampler traffic, FairQueuing fairness, ServerSettings settings)
 {
     /// <summary>The transaction size that is always allowed, in bytes.</summary>
     private const int TransactionBytes = 4 << 20;
 
-    /// <summary>Room for keys in a transaction, on top of one value of maximum length. The total still fits into a log entry.</summary>
+    /// <summary>Room for keys in a transaction, on top of one value of maximum length. A value of maximum length plus this overhead still fits into a log
+    /// entry.</summary>
     private const int TransactionOverheadBytes = 16 << 10;
 
-    /// <summary>How long a write waits for the latest rules version, in milliseconds. A new cluster upgrades just after its first election.</summary>
+    /// <summary>How long a write waits for the latest rules version, in milliseconds. A new cluster raises its rules version just after its first
+    /// election.</summary>
     private const int UpgradeTimeoutMs = 2000;
 
     private const int UpgradePollMs = 10;
@@ -54,8 +56,8 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
             : new PendingRead(this, call, constraints, WaitForConsistencyAsync(call, constraints, resumeOn), admission);
     }
 
-    /// <summary>Like <see cref="ReadAsync"/>, for a read that may visit many keys. The caller resumes on the thread pool once fair queuing lets the scan run
-    /// (see <see cref="FairQueuing.NextTimeSlice"/>).</summary>
+    /// <summary>A variant of <see cref="ReadAsync"/> for reads that may visit many keys. The caller resumes on the thread pool once fair queuing lets the scan
+    /// run (see <see cref="FairQueuing.NextTimeSlice"/>).</summary>
     public async ValueTask<ReadOutcome> ScanAsync(ServiceCallContext call, ReadConstraints constraints)
     {
         call = call with { DeadlineMs = DeadlineOf(call) };
@@ -85,7 +87,7 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
             : OutcomeMapper.OfRead(refusal) is { } refused ? ReadOutcome.Refused(refused) : TakeView(call, constraints);
     }
 
-    /// <summary>Rechecks that the caller may read a range. The permission may be revoked during a long response.</summary>
+    /// <summary>Rechecks that the caller may read a range. The caller's permission may be revoked while a long response is being sent.</summary>
     public bool MayStillRead(in ServiceCallContext call, KeyRange range) => permissions.Rules is not { IsEnabled: true } rules
         || (Authorizer.Check(call, rules) is null && rules.PermissionsOf(call.Caller.Account).MayRead(range));
 
@@ -178,7 +180,7 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
             return ReadOutcome.Refused(refused);
         }
 
-        // Use a linearizable read: if the leader runs an older build, the write can return before this node has applied it.
+        // Use a linearizable read: if the leader runs an older build, the write can return before this node has applied the new settings.
         ReadOutcome after = await ReadAsync(call, default);
         return after.Problem is null
             ? after : ReadOutcome.Refused(
@@ -186,7 +188,7 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
     }
 
     /// <summary>Raises the revision above any revision that another store could have issued, and compacts all history.</summary>
-    /// <param name="aboveRevision">The last known revision of the other store.</param>
+    /// <param name="aboveRevision">The last known revision of the store that clients used before.</param>
     public async ValueTask<ChangeOutcome> BumpRevisionAsync(ServiceCallContext call, long aboveRevision)
     {
         ReadOutcome read = await ReadAsync(call, default);
@@ -200,7 +202,8 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
             return new ChangeOutcome(default, OutcomeMapper.NotSupportedByAll);
         }
 
-        // Ignore the idempotency key: the new revision depends on the clock, so a retry would not match the original command. A second bump is harmless.
+        // Ignore the idempotency key: the new revision depends on the clock, so a retry would not match the original command. Raising the revision twice is
+        // harmless.
         call = call with { Guard = call.Guard is { Lock: not null } guard ? guard with { OnceKey = null, Acknowledged = 0 } : null };
         long nowMs = TimeProvider.System.GetUtcNow().ToUnixTimeMilliseconds();
         return RevisionBump.Above(Math.Max(aboveRevision, read.View.Revision), nowMs) is { } revision and <= RevisionBump.MaxRequested
@@ -228,7 +231,7 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
     }
 
     /// <summary>If parts of the result must still be read from the store (deferred parts), attaches a reader for them.</summary>
-    /// <param name="before">A reader opened before the command was proposed. This reader keeps the data of the deferred parts in memory.</param>
+    /// <param name="before">A reader that was opened before the command was proposed. This reader keeps the data of the deferred parts in memory.</param>
     private ChangeOutcome WithReader(in ChangeOutcome outcome, KvReader? before)
     {
         if (outcome.Problem is not null || !outcome.Result.HasDeferred)
@@ -243,7 +246,7 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
     private Problem? Check<TCommand>(in TCommand command)
         where TCommand : IKvCommand, allows ref struct
     {
-        // Check only this node's own limits. Its copy of the cluster's limits may be stale, so the state machine checks those.
+        // Check only this node's own limits. The state machine checks the cluster-wide limits, because this node's copy of them may be stale.
         return command.HasValidKeys
             ? (command.ValueBytes <= settings.MaxValueBytes ? null : ValueTooLong())
             : new Problem(ProblemType.InvalidKey, $"A key is empty or too long: it must have 1 to {HardLimits.MaxKeyBytes} bytes.");
@@ -290,7 +293,7 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
 
     /// <summary>Waits briefly for the cluster to reach the needed rules version. If the store has never been written to, waits for the latest version instead,
     /// so that a new cluster starts with the latest defaults.</summary>
-    /// <returns>False if the current rules version is older than <paramref name="needed"/>.</returns>
+    /// <returns>False if the cluster has not reached the required rules version.</returns>
     private async ValueTask<bool> WaitForRulesAsync(RulesVersion needed)
     {
         long endMs = host.Clock.NowMs + UpgradeTimeoutMs;
@@ -338,7 +341,8 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
             ? Replica.WriteAsync(acting, DeadlineOf(call), resumeOn, call.WaitsForLeader) : ProposeByNewestRulesAsync(call, guarded, acting);
     }
 
-    /// <summary>Catches up with the leader, and proposes the command only if it is permitted. The permission may have just been granted.</summary>
+    /// <summary>Catches up with the leader, and proposes the command only if it is permitted. Without catching up, this node could miss a newly granted
+    /// permission.</summary>
     private async ValueTask<WriteOutcome> ProposeByNewestRulesAsync(ServiceCallContext call, ReadOnlyMemory<byte> command, ReadOnlyMemory<byte> acting)
     {
         RefusalReason unsure = await Replica.ConfirmReadAsync(DeadlineOf(call));
@@ -378,7 +382,7 @@ internal sealed class KvService(NodeHost host, Authorizer permissions, NodeQuota
         long stalenessMs = -1;
         if (constraints.IsStale)
         {
-            // Read the timestamp before the view, so that the view is at least as fresh as the response reports.
+            // Read FreshAsOfMs before the view, so that the response never understates the age of the data.
             long freshAsOfMs = Replica.Status.FreshAsOfMs;
             stalenessMs = freshAsOfMs < 0 ? ReadOutcome.UnknownAge : Math.Max(0, host.Clock.NowMs - freshAsOfMs);
         }

@@ -7,12 +7,12 @@ using RaftStore.Services.Fairness;
 
 namespace RaftStore.Services.Keys;
 
-/// <summary>A write in progress. Await it to get its <see cref="ChangeOutcome"/>. It must be awaited exactly once.</summary>
+/// <summary>A write in progress. Await the write exactly once to get its <see cref="ChangeOutcome"/>.</summary>
 /// <param name="written">Completes with the replica's result.</param>
 /// <param name="refused">The error if the write was rejected before it was proposed; otherwise null.</param>
 /// <param name="audit">The audit entry that records the revision, or null.</param>
 /// <param name="admission">The seats that the write holds until it ends.</param>
-/// <remarks>An async method could do the same, but would allocate memory for each write.</remarks>
+/// <remarks>This struct is used instead of an async method, which would allocate memory for each write.</remarks>
 internal readonly struct PendingChange(ValueTask<WriteOutcome> written, Problem? refused = null, AuditEntry? audit = null, AdmissionTicket admission = default)
 {
     /// <summary>Called by <c>await</c>.</summary>
@@ -55,7 +55,8 @@ internal readonly struct PendingChange(ValueTask<WriteOutcome> written, Problem?
 
 /// <summary>The outcome of a write.</summary>
 /// <param name="Result">The store's result; empty if the write did not reach the store.</param>
-/// <param name="Problem">Null if the write was applied. After an error, see <see cref="ProblemType.LeavesOutcomeUnknown"/>.</param>
+/// <param name="Problem">Null if the write was applied. After an error, <see cref="ProblemType.LeavesOutcomeUnknown"/> tells whether the write may still have
+/// been applied.</param>
 internal readonly record struct ChangeOutcome(KvResult Result, Problem? Problem) : IDisposable
 {
     /// <summary>Reads the <see cref="KvResult.Deferred"/> parts of the result; null if there are none.</summary>

@@ -6,8 +6,8 @@ using RaftStore.Services.Fairness;
 
 namespace RaftStore.Services.Keys;
 
-/// <summary>A read in progress. Await it to get its <see cref="ReadOutcome"/>. It must be awaited exactly once.</summary>
-/// <remarks>An async method could do the same, but would allocate memory for each read.</remarks>
+/// <summary>A read in progress. Await the read exactly once to get its <see cref="ReadOutcome"/>.</summary>
+/// <remarks>This struct is used instead of an async method, which would allocate memory for each read.</remarks>
 internal readonly struct PendingRead
 {
     private readonly KvService? _store;
@@ -22,7 +22,7 @@ internal readonly struct PendingRead
     /// <param name="call">The context of the call.</param>
     /// <param name="constraints">How recent the state must be.</param>
     /// <param name="recent">Completes when this node has caught up far enough, or has failed to catch up.</param>
-    /// <param name="admission">The read's seat in fair queuing, held until the catch-up ends.</param>
+    /// <param name="admission">The read's fair queuing ticket, which is held while the read waits for this node to catch up.</param>
     public PendingRead(
         KvService store, in ServiceCallContext call, in ReadConstraints constraints, ValueTask<RefusalReason> recent, in AdmissionTicket admission)
     {

@@ -7,14 +7,14 @@ namespace RaftStore.Services.Keys;
 /// <param name="MinRevision">The read waits until this node has reached this revision; 0 for none.</param>
 /// <param name="MaxStalenessMs">How old a stale read may be, in milliseconds; null for any age.</param>
 /// <param name="Revision">The revision to read; null for the latest.</param>
-/// <param name="Continues">True if the read continues a list whose earlier pages were read at <paramref name="Revision"/>.</param>
+/// <param name="Continues">True if the read fetches a later page of a list. <paramref name="Revision"/> is then the revision of the earlier pages.</param>
 /// <remarks>The default is a linearizable read of the latest revision.</remarks>
 internal readonly record struct ReadConstraints(bool IsStale, long MinRevision = 0, long? MaxStalenessMs = null, long? Revision = null, bool Continues = false)
 {
     /// <summary>True if the caller reads keys. The caller must then dispose of the <see cref="ReadOutcome.Reader"/>.</summary>
     public bool ReadsKeys { get; init; }
 
-    /// <summary>True if an inspection endpoint issued the read. Such reads are excluded from traffic sampling.</summary>
+    /// <summary>True if an inspection endpoint issued the read. Inspection reads are excluded from traffic sampling.</summary>
     public bool IsInspection { get; init; }
 }
 
@@ -26,7 +26,8 @@ internal readonly record struct ReadOutcome(KvView? View, Problem? Problem) : ID
     /// <summary>The value of <see cref="StalenessMs"/> if this node has not yet received a message from a leader.</summary>
     public const long UnknownAge = long.MaxValue;
 
-    /// <summary>An upper bound on a stale read's age, in milliseconds; -1 for a linearizable read. Also set if the read is refused as too stale.</summary>
+    /// <summary>An upper bound on a stale read's age, in milliseconds; -1 for a linearizable read. The age is set even if the read is refused as too
+    /// stale.</summary>
     public long StalenessMs { get; init; } = -1;
 
     /// <summary>The open reader for <see cref="View"/>. Set only if the read succeeded and <see cref="ReadConstraints.ReadsKeys"/> was true.</summary>

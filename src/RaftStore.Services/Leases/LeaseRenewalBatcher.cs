@@ -4,12 +4,13 @@ using RaftStore.Services.Keys;
 
 namespace RaftStore.Services.Leases;
 
-/// <summary>Batches lease renewals. Renewals that arrive while one batch is in flight share the next log entry. If they do not all fit, the
-/// connections take turns, so that a flood of renewals cannot delay another connection's renewal until its lease expires.</summary>
+/// <summary>Batches lease renewals. Renewals that arrive while one batch is in flight share the next log entry. If the waiting renewals do not fit into one
+/// entry, the connections take turns. Taking turns prevents one connection's flood of renewals from making other clients' leases expire.</summary>
 /// <param name="renewAsync">Renews these leases, at most <see cref="RenewLeasesCommand.MaxCount"/>, and returns one result part per lease.</param>
 internal sealed class LeaseRenewalBatcher(Func<long[], Task<ChangeOutcome>> renewAsync)
 {
-    /// <summary>How long the next batch waits for the previous batch's result. Otherwise a lost batch would block renewals until its deadline.</summary>
+    /// <summary>How long the next batch waits for the previous batch's result. Without this timeout, a lost batch would block renewals until its
+    /// deadline.</summary>
     private static readonly TimeSpan LongestWait = TimeSpan.FromMilliseconds(50);
 
     private readonly Lock _gate = new();
@@ -90,7 +91,7 @@ internal sealed class LeaseRenewalBatcher(Func<long[], Task<ChangeOutcome>> rene
         }
         catch (Exception exception)
         {
-            // Pass the exception to every caller, which reports it like any other unexpected error.
+            // Pass the exception to every caller. Each caller reports the exception like any other unexpected error.
             batch.ForEach(renewal => renewal.Caller.TrySetException(exception));
         }
     }

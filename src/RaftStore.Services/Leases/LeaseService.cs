@@ -22,7 +22,7 @@ internal sealed class LeaseService(NodeHost host, KvService store, Authorizer pe
             Problem? refused = OutcomeMapper.BeforeWrite(await host.StartedReplica.ConfirmReadAsync(store.DeadlineOf(call)))
                 ?? (View is { } newest ? CheckRenewal(call.Caller, newest, id) : OutcomeMapper.Loading());
 
-            // If the lease is gone, still propose a guarded request: it may be a retry, which must get its original result.
+            // Propose a request that has a write guard even if the lease is gone. The request may be a retry, which must get its original result.
             if (refused is not null && (refused.Type != ProblemType.LeaseNotFound || call.Guard is null))
             {
                 return new ChangeOutcome(default, refused);

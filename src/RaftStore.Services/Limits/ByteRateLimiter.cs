@@ -2,13 +2,13 @@ using System.Threading.RateLimiting;
 
 namespace RaftStore.Services.Limits;
 
-/// <summary>Limits bytes per second. The length of a request or response is not known in advance, so one acquisition may exceed the limit. Later acquisitions
-/// fail until enough time has passed to cover the excess. Acquire 0 bytes to test whether the limit is exceeded.</summary>
+/// <summary>Limits bytes per second. The length of a request or response is not known in advance, so one acquisition may exceed the limit. Once the limit is
+/// exceeded, acquisitions fail until the excess has drained. To test whether the limit is exceeded, acquire 0 bytes.</summary>
 internal sealed class ByteRateLimiter(long bytesPerSecond) : RateLimiter
 {
     private readonly Lock _gate = new();
 
-    /// <summary>The level of the leaky bucket, in bytes. It falls at the allowed rate.</summary>
+    /// <summary>The number of bytes in the leaky bucket. The bucket drains at the configured number of bytes per second.</summary>
     private long _used;
     private long _countedMs = Environment.TickCount64;
 

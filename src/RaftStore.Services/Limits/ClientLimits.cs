@@ -122,7 +122,7 @@ internal sealed class ClientLimits(ServerSettings settings) : IDisposable
 
 /// <summary>The key of a per-client limit: an account, or the address of an unauthenticated client.</summary>
 /// <param name="Account">The number of the account; 0 for none.</param>
-/// <param name="Address">The address; null for an account, which may use several.</param>
+/// <param name="Address">The client's IP address; null if the client is identified by its account.</param>
 internal readonly record struct ClientId(long Account, IPAddress? Address)
 {
     /// <summary>The client of a request.</summary>

@@ -6,7 +6,7 @@ using RaftStore.Services.Auth;
 namespace RaftStore.Services.Limits;
 
 /// <summary>This node's own limit for the size of the store, <c>--quota</c> (ADR 24). A node cannot refuse a committed write, so it enforces the limit by
-/// making the whole cluster read-only. An operator must then allow writes again.</summary>
+/// making the whole cluster read-only. The cluster stays read-only until an operator allows writes again.</summary>
 internal sealed class NodeQuota(NodeHost host, ServerSettings settings, ILogger<NodeQuota> log)
 {
     /// <summary>How often the store's size is checked. Between two checks, writes sent to other nodes can push the store over this node's quota.</summary>
@@ -20,8 +20,8 @@ internal sealed class NodeQuota(NodeHost host, ServerSettings settings, ILogger<
         && !host.IsReadReplica;
 
     /// <summary>Rechecks <see cref="IsExceeded"/> on the newest state, in case keys were just deleted. If the store is full, makes it read-only.</summary>
-    /// <returns>True if this node must reject the write. False if the write should be proposed: either it may fit, or the store is already read-only. The state
-    /// machine then decides, because only it can recognize a retry or evaluate a transaction.</returns>
+    /// <returns>True if this node must reject the write. False if the write should be proposed: either it may fit, or the store is already read-only. A
+    /// proposed write is accepted or rejected by the state machine, which alone can recognize a retry or evaluate a transaction.</returns>
     public async Task<bool> EnforceAsync(int moreBytes)
     {
         Replica replica = host.StartedReplica;

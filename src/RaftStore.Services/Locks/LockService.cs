@@ -17,8 +17,8 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
 
     private readonly LockWaiters _waiters = new(host);
 
-    /// <summary>Creates a claim that only its lease can end. The claim's ticket is 0, which no <see cref="LeaveLockCommand"/> matches. So a broken connection
-    /// or a delayed duplicate of the request cannot release the lock.</summary>
+    /// <summary>Creates a claim that ends only when its lease ends. The claim gets ticket 0, so no <see cref="LeaveLockCommand"/> can remove it. Neither a
+    /// broken connection nor a delayed duplicate of the request can release the lock.</summary>
     /// <returns>The claim or an error. The claim's fencing token is 0 if it does not hold the lock yet.</returns>
     public async ValueTask<(LockClaim? Claim, Problem? Problem)> ClaimDetachedAsync(ServiceCallContext call, AcquireLockCommand request, bool waits)
     {
@@ -27,7 +27,7 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
             ? (null, refused) : (new LockClaim(request.Name, request.Owner, asked.Result.Lease!.Value.Id, Ticket: 0, asked.Result.Version), null);
     }
 
-    /// <summary>Waits until a detached claim holds its lock. This changes nothing, and does not renew the claim.</summary>
+    /// <summary>Waits until a detached claim holds its lock. Waiting writes nothing, and does not renew the claim's lease.</summary>
     /// <returns>The fencing token or an error. The token is 0 if the wait ended without the lock.</returns>
     public async ValueTask<(long Token, Problem? Problem)> WaitForTurnAsync(
         ServiceCallContext call, string name, long lease, TimeSpan wait, CancellationToken caller)
@@ -43,9 +43,9 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
     }
 
     /// <summary>Acquires a lock.</summary>
-    /// <param name="request">The lock request. This method sets its <c>Ticket</c> and <c>Waits</c>.</param>
+    /// <param name="request">The lock request. This method fills in the request's <c>Ticket</c> and <c>Waits</c> properties.</param>
     /// <param name="waitMs">How long to wait for the lock.</param>
-    /// <param name="caller">Cancelled when the caller disconnects. The claim then leaves the queue.</param>
+    /// <param name="caller">Cancelled when the caller disconnects. Cancellation removes the claim from the lock's queue.</param>
     /// <returns>The claim that holds the lock, or the error.</returns>
     public async ValueTask<(LockClaim? Claim, Problem? Problem)> AcquireAsync(
         ServiceCallContext call, AcquireLockCommand request, long waitMs, CancellationToken caller)
@@ -83,7 +83,7 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
 
             LockClaim claim = new(request.Name, request.Owner, asked.Result.Lease!.Value.Id, request.Ticket, asked.Result.Version);
 
-            // The guard applies only to the write that joined the queue, so drop it for later writes.
+            // Drop the request's write guard, which applies only to the write that joined the lock's queue.
             call = call with { Guard = null };
             if (claim.Token > 0)
             {
@@ -103,7 +103,7 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
                 return token > 0 ? (claim with { Token = token }, null) : await LeaveAsync(call, claim, end.Token);
             }
 
-            // The claim was lost, so rejoin the queue. Either its lease expired, or another request with the same owner left the queue.
+            // The claim was lost, so rejoin the queue. A claim is lost when its lease expires, or when another request with the same owner leaves the queue.
         }
     }
 
@@ -132,7 +132,7 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
     };
 
     /// <summary>Leaves the queue after a wait has ended.</summary>
-    /// <returns>The claim, if it acquired the lock at the last moment; otherwise the error to return.</returns>
+    /// <returns>The claim if the lock was acquired just as the wait ended; otherwise an error.</returns>
     private async ValueTask<(LockClaim? Claim, Problem? Problem)> LeaveAsync(ServiceCallContext call, LockClaim claim, CancellationToken end)
     {
         // Leave the queue even if the caller no longer has permission for the lock.
@@ -159,8 +159,8 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
             long token = locks?.Find(claim.Name, claim.Lease)?.Token ?? 0;
             if (token > 0 || host.Clock.NowMs >= renewMs)
             {
-                // Renew through the log, because this node may not know yet that the claim has ended. Also renew when the lock is acquired, so that the holder
-                // starts with a full TTL.
+                // Renew the lease through the Raft log, because this node may not know yet that the claim has ended. Also renew when the lock is acquired, so
+                // that the holder starts with a full TTL.
                 ChangeOutcome renewed = await leases.RenewAsync(call with { Caller = Caller.Cluster }, claim.Lease);
 
                 // Check the claim too: a lease with attached keys still exists after its claim has ended.
@@ -172,8 +172,8 @@ internal sealed class LockService(NodeHost host, KvService store, LeaseService l
 
                 if (renewed.Problem is null && token > 0)
                 {
-                    // Requests with the same owner share a claim. Return null so that AcquireAsync proposes this request again and takes over the claim.
-                    // Otherwise, the lock could be released when one of the owner's other requests is cancelled.
+                    // Requests with the same owner share a claim. Returning null makes AcquireAsync propose this request again, so that this request takes over
+                    // the shared claim. Without the takeover, cancelling another request of the same owner could release the lock.
                     return claim.Owner.Length > 0 ? null : token;
                 }
 

@@ -2,8 +2,8 @@ using RaftStore.Node;
 
 namespace RaftStore.Services.Locks;
 
-/// <summary>Wakes a request as soon as this node has applied the entry that gives its claim the lock. Every such entry creates a revision, so a single loop can
-/// serve all requests by watching for new revisions. The loop runs only while requests wait. Thread-safe.</summary>
+/// <summary>Wakes a request as soon as this node has applied the entry that gives its claim the lock. Every entry that grants a lock creates a revision, so a
+/// single loop can serve all requests by watching for new revisions. The loop runs only while requests wait. Thread-safe.</summary>
 internal sealed class LockWaiters(NodeHost host)
 {
     /// <summary>How often the loop checks whether any request still waits, in milliseconds.</summary>
@@ -58,7 +58,7 @@ internal sealed class LockWaiters(NodeHost host)
         }
     }
 
-    /// <returns>The revision that was checked; null if no request waits any more.</returns>
+    /// <returns>The revision at which the locks were checked; null if no requests are still waiting.</returns>
     private long? Wake(ref LocksView? seen, bool endsAll)
     {
         lock (_gate)

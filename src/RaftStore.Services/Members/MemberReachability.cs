@@ -12,7 +12,7 @@ namespace RaftStore.Services.Members;
 /// cluster would keep dialling the wrong node.</summary>
 internal sealed class MemberReachability(NodeHost host)
 {
-    /// <summary>Timeout for the whole check, in milliseconds. It must be shorter than the request timeout, which is a few seconds.</summary>
+    /// <summary>Timeout for the whole check, in milliseconds. This timeout must be shorter than the request timeout, which is a few seconds.</summary>
     private const int TimeoutMs = 2000;
 
     /// <summary>Checks a new member: it must respond, must have no data yet, and must support the cluster's rules version.</summary>
@@ -25,7 +25,7 @@ internal sealed class MemberReachability(NodeHost host)
             : TooOld(found);
     }
 
-    /// <summary>Checks that <paramref name="added"/> may replace the member <paramref name="replaced"/>. The old member must be down. The new node need not be
+    /// <summary>Checks that a new member may replace an existing member. The old member must be down. The new node need not be
     /// running yet, because it cannot join until the old member's name is free. If a node responds at the new address, that node must be the new
     /// member.</summary>
     public async ValueTask<Problem?> CheckReplacementAsync(NewMember added, NodeId replaced)
@@ -43,7 +43,7 @@ internal sealed class MemberReachability(NodeHost host)
             ? null : Refusal(EvaluateNew(probe.Node, added.Name, added.Instance, host.Cluster), added.Peer);
     }
 
-    /// <summary>Checks that the joining node <paramref name="added"/> may evict a read replica. The node must respond, and the replica must be down.</summary>
+    /// <summary>Checks that a joining node may evict a read replica. The joining node must respond, and the replica must be down.</summary>
     public async ValueTask<Problem?> CheckEvictionAsync(NewMember added, Member replica)
     {
         Task<PeerProbeResult>? asking = replica.PeerAddress == added.Peer ? null : host.ProbeAsync(replica.PeerAddress, TimeoutMs);
@@ -71,8 +71,8 @@ internal sealed class MemberReachability(NodeHost host)
         _ => null,
     };
 
-    /// <summary>The error for an operator who adds a member whose name is taken. Returns null if a node itself asks to join. Such a node has usually restarted
-    /// and holds the name itself, so the error about its address is more useful.</summary>
+    /// <summary>The error for an operator who adds a member whose name is taken. Returns null if a node itself asks to join. If a joining node's name is taken,
+    /// the node is usually that same member after a restart. An error about the node's address is then more useful.</summary>
     private Problem? NameTaken(NewMember added) => added.Instance == 0 && host.StartedReplica.Status.Configuration.Members.FirstOrDefault(
         member => string.Equals(member.Name, added.Name, StringComparison.Ordinal)) is { } present
         ? new Problem(ProblemType.MemberConflict,
@@ -86,7 +86,8 @@ internal sealed class MemberReachability(NodeHost host)
             $"The build of {found.Name} is too old: the cluster uses rules version {active:D}. Install the members' version of RaftStore on {found.Name}.")
         : null;
 
-    /// <summary>The error for replacing a live member. With fewer than three voters, stopping that member would leave no quorum for the change.</summary>
+    /// <summary>The error for replacing a live member. With fewer than three voters, the old member must keep running, because the change needs it for a
+    /// quorum.</summary>
     private static Problem Alive(string name, Configuration members) => new(ProblemType.MemberConflict, members.Voters.Length > 2
         ? $"{name} is alive: stop it first. ?force=true replaces it anyway."
         : $"{name} is alive, and the new member needs its data. Leave it running, and use ?force=true with another address.");

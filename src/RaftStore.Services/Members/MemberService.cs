@@ -11,8 +11,8 @@ using RaftStore.Services.Errors;
 namespace RaftStore.Services.Members;
 
 /// <summary>A member to add.</summary>
-/// <param name="Peer">Its peer address: host:port.</param>
-/// <param name="Client">Its client URL; null or empty if unknown.</param>
+/// <param name="Peer">The member's peer address: host:port.</param>
+/// <param name="Client">The member's client URL; null or empty if unknown.</param>
 /// <param name="AutoPromote">True to promote the learner to a voter once it has caught up.</param>
 /// <param name="Instance">The id of the joining node's data directory; 0 if an operator adds the member.</param>
 internal sealed record NewMember(string Name, string Peer, string? Client, bool AutoPromote, ulong Instance)
@@ -31,7 +31,7 @@ internal sealed record NewMember(string Name, string Peer, string? Client, bool 
     public LearnerAddition ToAddition(NodeId replaces) =>
         new(Name, Peer, Client ?? "", AutoPromote, replaces, Instance) { Zone = Zone, LeaderPriority = LeaderPriority, IsReadReplica = IsReadReplica };
 
-    /// <summary>Builds the change that updates the existing member with the given id.</summary>
+    /// <summary>Builds a membership change that applies these settings to an existing member.</summary>
     public MemberUpdate ToUpdate(NodeId id) =>
         new(id, Peer, Client, Instance == 0 ? null : Instance) { Name = Name, Zone = Zone, LeaderPriority = LeaderPriority, MakesReadReplica = IsReadReplica };
 }
@@ -46,7 +46,7 @@ internal readonly record struct MemberChangeOutcome(AdminOutcome Outcome, Config
 /// <summary>Adds, moves, removes, promotes and repairs members, and transfers leadership, for every API. The node must be bootstrapped.</summary>
 internal sealed class MemberService(NodeHost host, Authorizer permissions, ServerSettings settings)
 {
-    /// <summary>How long a request waits for a repair before it returns the progress instead. This is well below a client's timeout.</summary>
+    /// <summary>How long a request waits for a repair before it returns the progress instead. The wait is much shorter than a client's timeout.</summary>
     private const int RepairWaitMs = 2000;
 
     private readonly MemberReachability _reachability = new(host);
@@ -55,8 +55,8 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
 
     private Configuration Members => Replica.Status.Configuration;
 
-    /// <summary>Finds a member by id or name. During a replacement, the old voter and the new learner share a name. That name selects the voter in a replace
-    /// request, and the learner in any other request. An id can select either member.</summary>
+    /// <summary>Finds a member by id or name. During a replacement, the old voter and the new learner share a name. A shared name refers to the voter in a
+    /// replace request, and to the learner in any other request. Use an id to select a specific member.</summary>
     /// <returns>Null, or the error if there is no such member.</returns>
     public Problem? Find(string text, out NodeId id, bool meansVoter = false)
     {
@@ -69,7 +69,8 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
         return id.IsNone ? new Problem(ProblemType.MemberNotFound, $"The cluster has no member with the id or name {text}: GET /v1/cluster lists them.") : null;
     }
 
-    /// <summary>True if a member was added by its peer address alone. Until such a member starts, its peer address is used as its name.</summary>
+    /// <summary>True if a member was added by its peer address alone. A member added without a name uses its peer address as its name until it
+    /// starts.</summary>
     public static bool IsNameless(Member member) => member.Name == member.PeerAddress;
 
     /// <summary>Adds a member as a learner.</summary>
@@ -95,12 +96,12 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
             force ? null : () => replaces.IsNone ? _reachability.CheckNewAsync(added) : _reachability.CheckReplacementAsync(added, replaces));
     }
 
-    /// <summary>Handles a node's own request to join. First removes any dead read replica with the same name or address. This is safe without an operator,
-    /// because read replicas take no part in elections or commits.</summary>
-    /// <param name="rejoins">True if the node may also replace a voter or a learner; see <see cref="RejoinAsync"/>.</param>
+    /// <summary>Handles a node's own request to join. First removes any dead read replica with the same name or address. Removing a read replica needs no
+    /// operator, because read replicas take no part in elections or commits.</summary>
+    /// <param name="rejoins">True if the joining node may replace a voter or a learner, and not just a read replica; see <see cref="RejoinAsync"/>.</param>
     public async ValueTask<MemberChangeOutcome> JoinAsync(ServiceCallContext call, NewMember added, bool rejoins, bool force)
     {
-        // Only a read replica may take over a read replica's name. Otherwise a replica that rejoined without --read-replica would become a voter.
+        // Only a read replica may take over a read replica's name. Without this rule, a replica that rejoined without --read-replica would become a voter.
         foreach (Member lost in Members.Learners.Where(learner => learner is { IsReadReplica: true, Instance: not 0 } && learner.Instance != added.Instance
             && (learner.Name == added.Name ? added.IsReadReplica : learner.PeerAddress == added.Peer)))
         {
@@ -138,7 +139,7 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
         bool IsLost(Member member) => member.Name == added.Name && member.PeerAddress == added.Peer && member.Instance != added.Instance;
     }
 
-    /// <summary>Changes a member's addresses. A null address stays unchanged.</summary>
+    /// <summary>Changes a member's addresses. Pass null to leave an address unchanged.</summary>
     /// <param name="force">True to change the address even if a different node responds there.</param>
     public ValueTask<MemberChangeOutcome> MoveAsync(ServiceCallContext call, NodeId id, string? peer, string? client, bool force)
         => ChangeAsync(call, new MemberUpdate(id, peer, client, Instance: null), force || peer is null ? null : () => _reachability.CheckMovedAsync(id, peer));
@@ -151,7 +152,8 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
     public ValueTask<MemberChangeOutcome> PromoteAsync(ServiceCallContext call, NodeId id) => ChangeAsync(call, new LearnerPromotion(id));
 
     /// <summary>Repairs a quarantined member's state. A long repair continues in the background after this method returns.</summary>
-    /// <param name="trusts">True to accept the member's current state as correct. This is not allowed if a majority disagrees.</param>
+    /// <param name="trusts">True to accept the member's current state as correct. The state cannot be accepted if a majority of the members has a different
+    /// state.</param>
     public async ValueTask<MemberChangeOutcome> RepairAsync(ServiceCallContext call, NodeId id, bool trusts)
     {
         // Use the local auth rules, because this node may be quarantined and unable to catch up with the leader.
@@ -185,8 +187,9 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
         return new MemberChangeOutcome(outcome, members, MemberProblems.Of(outcome, members));
     }
 
-    /// <summary>True if the request repeats an earlier successful request. The caller then gets the existing member. A node may send such a request after a
-    /// restart, or after an operator has added the node. An operator may repeat a replace request until the replacement has started.</summary>
+    /// <summary>True if the request repeats an earlier successful request. A repeated request returns the existing member. A node's join request counts as a
+    /// repeat after the node restarts, or if an operator has already added the node. An operator may repeat a replace request until the replacement has
+    /// started.</summary>
     private static bool Repeats(NewMember added, Member? present, Configuration members, NodeId replaces)
     {
         if (present is null)
@@ -199,8 +202,9 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
             : present.Instance == 0 && !replaces.IsNone && present.Replaces == replaces && members.IsLearner(present.Id);
     }
 
-    /// <summary>Before rules version 5, removes the zone and the leader priority from a change. The member publishes them itself after the upgrade. Returns
-    /// null for a read replica, because a leader with an older build would add it as an ordinary learner.</summary>
+    /// <summary>Before rules version 5, removes the zone and the leader priority from a change. The member publishes its own zone and priority after the
+    /// upgrade. Before version 5, the result is null for a read replica, because a leader with an older build would add the replica as an ordinary
+    /// learner.</summary>
     private MembershipChange? ForActiveRules(MembershipChange change) => change switch
     {
         _ when !change.HasPlacement || Replica.View?.Rules >= RulesVersion.V5 => change,
@@ -212,7 +216,7 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
     private long DeadlineOf(in ServiceCallContext call) => Math.Min(call.DeadlineMs, host.Clock.NowMs + settings.RequestTimeoutMs);
 
     /// <summary>Changes the members.</summary>
-    /// <param name="check">Validates the change first; null to skip validation.</param>
+    /// <param name="check">A callback that validates the change before it is proposed; null to skip validation.</param>
     private async ValueTask<MemberChangeOutcome> ChangeAsync(ServiceCallContext call, MembershipChange change, Func<ValueTask<Problem?>>? check = null)
     {
         if ((await permissions.CheckNewestAsync(call, DeadlineOf(call)) ?? (check is null ? null : await check())) is { } refused)
@@ -233,8 +237,8 @@ internal sealed class MemberService(NodeHost host, Authorizer permissions, Serve
             return new MemberChangeOutcome(outcome, Members, failed);
         }
 
-        // The leader has applied the change. A linearizable read ensures that this node has applied it too. Skip the read on a leader that removed itself: it
-        // has already applied the change, and can no longer confirm a read.
+        // The leader has applied the change. A linearizable read ensures that this node has also applied the change. Skip the read on a leader that removed
+        // itself: it has already applied the change, and can no longer confirm a read.
         bool isShown = change is MemberRemoval && Replica.Status.AppliedConfiguration.WasRemoved(outcome.Member);
         Problem? unread = isShown || await Replica.ConfirmReadAsync(DeadlineOf(call)) == RefusalReason.None
             ? null

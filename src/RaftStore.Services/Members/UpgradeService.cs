@@ -10,11 +10,11 @@ namespace RaftStore.Services.Members;
 /// <summary>Finalizes a rolling upgrade. The node must be bootstrapped.</summary>
 internal sealed class UpgradeService(NodeHost host, Authorizer permissions, ServerSettings settings)
 {
-    /// <summary>Raises the rules version to the newest one that any member supports. Every member must confirm that it supports that version.</summary>
-    /// <returns>The rules versions before and after, or the error. The versions are equal if there was nothing to finalize.</returns>
+    /// <summary>Raises the rules version to the newest one that any member supports. Every member must confirm that it supports the new version.</summary>
+    /// <returns>The rules versions before and after, or the error. The old and new versions are equal if no upgrade was needed.</returns>
     public async ValueTask<(RulesVersion Previous, RulesVersion Current, Problem? Problem)> FinalizeAsync(ServiceCallContext call)
     {
-        // The permission check catches up with the leader, so the members and the rules version below are current.
+        // The permission check makes this node catch up with the leader, so the code below sees the current members and rules version.
         long deadlineMs = Math.Min(call.DeadlineMs, host.Clock.NowMs + settings.RequestTimeoutMs);
         if (await permissions.CheckNewestAsync(call, deadlineMs) is { } refused)
         {
@@ -36,7 +36,7 @@ internal sealed class UpgradeService(NodeHost host, Authorizer permissions, Serv
     /// <summary>Builds an error that lists the members that are not ready. Returns null if all members are ready.</summary>
     private static Problem? Refusal(Configuration members, IReadOnlyDictionary<NodeId, RulesVersion> supported, RulesVersion newest)
     {
-        // Ignore read replicas that are down. If such a replica's build is too old, it will stop when it reaches the upgrade's log entry.
+        // Ignore read replicas that are down. A read replica whose build is too old stops when it reaches the upgrade's log entry.
         IEnumerable<Member> awaited = members.Members.Where(member => !member.IsReadReplica || supported.ContainsKey(member.Id));
         string[] reasons = [.. awaited.Where(member => supported.GetValueOrDefault(member.Id) != newest).Select(member =>
             supported.TryGetValue(member.Id, out RulesVersion own) ? $"{member.Name} supports only version {own:D}" : $"{member.Name} does not respond")];

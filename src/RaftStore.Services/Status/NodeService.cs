@@ -12,7 +12,8 @@ namespace RaftStore.Services.Status;
 /// <summary>Exposes this node's identity, status and lifecycle to the APIs. Thread-safe.</summary>
 internal sealed class NodeService(NodeHost host, ServerSettings settings)
 {
-    /// <summary>How long a starting node waits to catch up with the leader, in milliseconds. After that, clients get errors instead of waiting.</summary>
+    /// <summary>How long a starting node waits to catch up with the leader, in milliseconds. After this timeout, clients get errors instead of
+    /// waiting.</summary>
     private const int CatchUpTimeoutMs = 30_000;
 
     private const int PollIntervalMs = 10;
@@ -82,7 +83,7 @@ internal sealed class NodeService(NodeHost host, ServerSettings settings)
     /// <summary>True once the node is a member of a cluster and has loaded its data.</summary>
     public bool IsStarted => host.Replica is not null;
 
-    /// <summary>True once the node has caught up, or has found that there is no leader. The node can then serve stale reads.</summary>
+    /// <summary>True once the node has caught up, or has found that there is no leader. While this property is true, the node can serve stale reads.</summary>
     public bool IsServing => _serving.Task.IsCompleted;
 
     /// <summary>The node's latest status. Needs <see cref="IsStarted"/>.</summary>
@@ -110,7 +111,7 @@ internal sealed class NodeService(NodeHost host, ServerSettings settings)
     /// <summary>Completes once <see cref="IsServing"/> is true.</summary>
     public Task WaitUntilServingAsync(CancellationToken cancellationToken) => _serving.Task.WaitAsync(cancellationToken);
 
-    /// <summary>Waits until the node has started and caught up, then sets <see cref="IsServing"/>. The server calls it once.</summary>
+    /// <summary>Waits until the node has started and caught up, then sets <see cref="IsServing"/>. The server calls this method once.</summary>
     public async Task CatchUpAsync(CancellationToken cancellationToken)
     {
         await host.WaitUntilStartedAsync(cancellationToken);

@@ -3,18 +3,19 @@ using RaftStore.Node.Watches;
 
 namespace RaftStore.Services.Watches;
 
-/// <summary>All watches that share one query. The group keeps a message until every watch has read it. So each change is looked up and encoded only once for
-/// all the watches. A watch that falls too far behind reads from history instead. Thread-safe.</summary>
-/// <param name="after">The group has every message after this revision.</param>
+/// <summary>All watches that share one query. The group keeps a message until every watch has read it. Each change is looked up and encoded only once per
+/// group. A watch that falls too far behind reads from history instead. Thread-safe.</summary>
+/// <param name="after">The revision after which the group starts to collect messages.</param>
 internal sealed class WatchGroup(WatchQuery query, long after)
 {
-    /// <summary>How many bytes of messages are always kept for a slow watch. At least one message is kept. The hub decides whether to keep more.</summary>
+    /// <summary>How many bytes of messages are always kept for a slow watch. At least one message is kept, whatever its size. The watch hub decides whether a
+    /// group may keep more than this many bytes.</summary>
     private const long GuaranteedBytes = 64 << 10;
 
     /// <summary>About how many bytes of messages a watch reads at a time.</summary>
     private const long ReadBytes = 1 << 20;
 
-    /// <summary>The watches that have read every message. This list doubles as the lock for all fields, which saves memory per idle watch.</summary>
+    /// <summary>The watches that have read every message. To save memory, this list is also the lock object for all fields.</summary>
     private readonly LinkedList<WatchStream> _caughtUp = [];
 
     private List<WatchMessage>? _unread;
@@ -27,7 +28,7 @@ internal sealed class WatchGroup(WatchQuery query, long after)
     /// <summary>The number of watches in the group.</summary>
     public int Members { get; private set; }
 
-    /// <summary>The unread bytes in excess of <see cref="GuaranteedBytes"/>, which <see cref="Trim"/> can discard.</summary>
+    /// <summary>How many unread bytes <see cref="Trim"/> can discard: everything above <see cref="GuaranteedBytes"/>.</summary>
     public long ExcessBytes => Math.Max(0, Volatile.Read(ref _unreadBytes) - GuaranteedBytes);
 
     /// <summary>Counts a new watch.</summary>
@@ -61,7 +62,8 @@ internal sealed class WatchGroup(WatchQuery query, long after)
         }
     }
 
-    /// <summary>Discards the oldest messages, down to <see cref="GuaranteedBytes"/>. Watches that missed them read from history instead.</summary>
+    /// <summary>Discards the oldest messages, down to <see cref="GuaranteedBytes"/>. A watch that missed a discarded message reads from history
+    /// instead.</summary>
     public void Trim()
     {
         lock (_caughtUp)

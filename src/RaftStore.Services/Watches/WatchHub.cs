@@ -18,7 +18,7 @@ internal enum WatchStallReason
 }
 
 /// <summary>Dispatches each new change in the store to the groups that watch the changed key. Runs only while there are watches. Thread-safe.</summary>
-/// <param name="maxStalenessMs">Watches count as stalled if the node's state may be older than this.</param>
+/// <param name="maxStalenessMs">Watches count as stalled if the node's state may be older than this many milliseconds.</param>
 internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
 {
     /// <summary>How often the hub checks the node's condition, and whether there are still any watches, in milliseconds.</summary>
@@ -35,7 +35,8 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     /// <summary>The longest time for which the hub batches changes, in milliseconds.</summary>
     private const int MaxGatherMs = 250;
 
-    /// <summary>The maximum number of watches for which the event loop dispatches a single revision inline. This saves two thread switches.</summary>
+    /// <summary>The maximum number of watches for which the event loop dispatches a single revision inline. Dispatching inline saves two thread
+    /// switches.</summary>
     private const int MaxInlineWatches = 64;
 
     /// <summary>A revision with more changes than this is not dispatched on the event loop.</summary>
@@ -96,7 +97,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     /// <summary>Adds a watch.</summary>
     /// <param name="query">The keys and filters of the watch.</param>
     /// <param name="view">The node's latest state.</param>
-    /// <returns>The watch's group. It receives every matching change after the current revision.</returns>
+    /// <returns>The watch's group. The group receives every matching change after the current revision.</returns>
     public WatchGroup Join(WatchQuery query, KvView view)
     {
         lock (_gate)
@@ -151,7 +152,7 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
         }
         catch (Exception broken)
         {
-            // Watches would silently miss changes from now on.
+            // Stop the node, or its watches would silently miss changes.
             host.Fail(broken);
             throw;
         }
@@ -212,8 +213,8 @@ internal sealed class WatchHub(NodeHost host, long maxStalenessMs)
     {
         if (_seen + 1 < reader.FirstChange)
         {
-            // This node has loaded a snapshot, so the earlier history is gone. Restart the groups before advancing _seen. In the opposite order, a watch could
-            // run between the two steps and conclude that the missing revisions had no changes.
+            // This node has loaded a snapshot, so the earlier history is gone. Restart the watch groups before advancing the _seen revision. If _seen advanced
+            // first, a watch could wrongly conclude that the missing revisions had no changes.
             _index.ForEach(group => group.Restart(reader.FirstChange - 1));
             Volatile.Write(ref _seen, reader.FirstChange - 1);
         }

@@ -7,7 +7,8 @@ using RaftStore.Services.Fairness;
 
 namespace RaftStore.Services.Watches;
 
-/// <summary>One watch, for any API. Returns each change to the watched keys once, in order. Use it from one caller at a time, and dispose of it.</summary>
+/// <summary>One watch, for any API. Returns each change to the watched keys once, in order. Only one caller may use the stream at a time, and the stream must
+/// be disposed of.</summary>
 internal sealed class WatchStream : IDisposable
 {
     /// <summary>How often a watch that starts at a future revision checks whether a revision bump has skipped that revision.</summary>
@@ -30,7 +31,7 @@ internal sealed class WatchStream : IDisposable
     private long _quietUpTo;
     private bool _isCancelled;
 
-    // The memory permit for the messages read from history. It covers the messages that the caller holds or is about to receive.
+    // The memory permit for the messages read from history. The permit reserves memory for messages that the caller still holds or is about to receive.
     private MemoryLimiter.Permit? _permit;
 
     /// <summary>Begins a watch.</summary>
@@ -65,13 +66,14 @@ internal sealed class WatchStream : IDisposable
     /// <summary>Everything up to this revision has been returned by <see cref="ReadAsync"/>.</summary>
     public long Revision { get; private set; }
 
-    /// <summary>The memory limit for one read from history, in bytes. A single revision may exceed the limit.</summary>
+    /// <summary>The memory limit for one read from history, in bytes. A read may exceed the limit if a single revision is larger than the limit.</summary>
     public long PieceBytes { get; set; } = WatchHistory.PieceBytes;
 
-    /// <summary>Watches with the same owner share one part of the memory budget. If null, this watch gets a part of its own.</summary>
+    /// <summary>Watches with the same owner share one part of the memory budget. A watch without an owner gets its own part of the budget.</summary>
     public object? MemoryOwner { get; set; }
 
-    /// <summary>The first revision at which a new watch can start, if the next changes are compacted or exceed the memory budget; otherwise 0.</summary>
+    /// <summary>The first revision at which a replacement watch can start. The value is 0 unless this watch ended because its next changes were compacted or
+    /// exceed the memory budget.</summary>
     public long ResumeAt { get; private set; }
 
     /// <summary>Whether the watch counts as stalled when the node has no leader. If false, the watch keeps waiting, as etcd's watches do.</summary>
@@ -87,7 +89,7 @@ internal sealed class WatchStream : IDisposable
     /// <param name="into">Receives the messages. The list stays empty if the timeout passed without a change, or if the watch has ended
     /// (<see cref="ResumeAt"/>, <see cref="IsStalled"/>).</param>
     /// <param name="timeout">How long to wait.</param>
-    /// <exception cref="AccessDeniedException">The caller may no longer read these keys.</exception>
+    /// <exception cref="AccessDeniedException">The caller has lost permission to read the watched keys.</exception>
     public async ValueTask ReadAsync(List<WatchMessage> into, TimeSpan timeout, CancellationToken cancellationToken)
     {
         long waitsUntilMs = _host.Clock.NowMs + (long)timeout.TotalMilliseconds;
@@ -135,15 +137,15 @@ internal sealed class WatchStream : IDisposable
         Signal(this);
     }
 
-    /// <summary>Cancels the current wait and all later waits. Callers can use this instead of a linked cancellation token. Thread-safe.</summary>
+    /// <summary>Cancels the current wait and all later waits. Callers can use this method instead of a linked cancellation token. Thread-safe.</summary>
     public void Cancel()
     {
         Interlocked.Exchange(ref _isCancelled, true);
         Signal(this);
     }
 
-    /// <summary>True if the caller has handled every change up to this revision. Messages from <see cref="ReadAsync"/> count as handled once the caller calls
-    /// that method again. Thread-safe.</summary>
+    /// <summary>True if the caller has handled every change up to this revision. Messages from <see cref="ReadAsync"/> count as handled once the caller starts
+    /// its next read. Thread-safe.</summary>
     public bool IsHandled(long upTo)
     {
         long handled = Volatile.Read(ref _handled);
@@ -159,7 +161,8 @@ internal sealed class WatchStream : IDisposable
         _watchPermit.Dispose();
     }
 
-    /// <summary>The revision minus the applied index. An ordinary entry adds at most one revision, so only a revision bump can increase this value.</summary>
+    /// <summary>How far the store's revision is ahead of its applied index. An ordinary entry adds at most one revision, so the revision gains on the index
+    /// only through a revision bump.</summary>
     private static long RevisionLead(KvView view) => view.Revision - view.AppliedIndex;
 
     private static TaskCompletionSource NewSignal() => new(TaskCreationOptions.RunContinuationsAsynchronously);
@@ -176,7 +179,8 @@ internal sealed class WatchStream : IDisposable
     {
         neededBytes = 0;
 
-        // Read _hub.Seen before reading the group. If a message is published in between, this read finds it or the message wakes this watch.
+        // Read _hub.Seen before reading the group. A message published between the two reads is not missed: either TryRead returns the message, or the message
+        // wakes this watch.
         retryMs = _isInFuture ? FutureCheckIntervalMs : int.MaxValue;
         long seen = _hub.Seen;
         bool isInGroup = _group.TryRead(_member, into, out bool hasAll);
@@ -185,7 +189,7 @@ internal sealed class WatchStream : IDisposable
             _isInFuture = false;
             if (RevisionLead(latest) > _revisionLeadAtStart && Revision < latest.WatchableRevision - 1)
             {
-                // A revision bump skipped the start revision. The client got that revision from the store whose data is being imported.
+                // A revision bump skipped the start revision. The client's start revision came from the store whose data is being imported.
                 into.Clear();
                 ResumeAt = latest.WatchableRevision;
                 return true;
@@ -240,7 +244,7 @@ internal sealed class WatchStream : IDisposable
         }
         catch (RevisionCompactedException)
         {
-            // A compaction overtook this read. The next read finds the oldest revision that is still available.
+            // The requested revisions were compacted during this read. The next read finds the oldest revision that is still available.
             into.Clear();
             neededBytes = 0;
         }

@@ -7,8 +7,8 @@ namespace RaftStore.Simulation.Bootstrap;
 /// <summary>Invariants of bootstrap by discovery. The machines know only a DNS name and the number of initial members.</summary>
 internal sealed class BootstrapInvariants(SimulatedWorld world)
 {
-    /// <summary>The minimum time for which a node remembers an unresponsive peer, in microseconds. This is half of the real timeout, because a machine's clock
-    /// may run fast.</summary>
+    /// <summary>The minimum time for which a node remembers an unresponsive peer, in microseconds. The value is half of the real timeout, because a machine's
+    /// clock may run fast.</summary>
     private const long RememberedUs = PeerDiscovery.ForgottenAfterMs * 1000 / 2;
 
     private readonly SortedDictionary<string, NodeIdentity> _durable = new(StringComparer.Ordinal);
@@ -19,7 +19,7 @@ internal sealed class BootstrapInvariants(SimulatedWorld world)
     /// <summary>Called when a machine has chosen the initial members.</summary>
     public void OnMembersChosen(BootstrappingNode node) => _firm[node.Name] = new IncarnationTimestamp(node.Incarnation, world.Events.NowUs);
 
-    /// <summary>Called when a machine receives a probe during peer discovery. The probe tells the machine that the caller exists.</summary>
+    /// <summary>Called when a machine receives a probe during peer discovery. A machine that receives a probe learns that the sender exists.</summary>
     public void Asked(string caller, int callerIncarnation, BootstrappingNode asked)
         => _asks.Add((caller, callerIncarnation, asked.Name, asked.Incarnation, world.Events.NowUs));
 

@@ -9,8 +9,8 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Bootstrap;
 
-/// <summary>A machine that does not belong to a cluster yet. It starts with an empty disk, and knows only a DNS name and the number of initial members. It runs
-/// the product's own discovery and bootstrap, as a server does.</summary>
+/// <summary>A machine that does not belong to a cluster yet. The machine starts with an empty disk, and knows only a DNS name and the number of initial
+/// members. The machine runs the same discovery and bootstrap code as a real server.</summary>
 internal sealed class BootstrappingNode
 {
     /// <summary>The time between two search rounds, in microseconds.</summary>
@@ -62,7 +62,8 @@ internal sealed class BootstrappingNode
     /// <summary>True while the machine is bootstrapping a cluster, even if it has written nothing to disk yet.</summary>
     public bool IsBootstrapping => IsUp && _responder is { Formation: not null };
 
-    /// <summary>True while the machine is discovering peers and has no member list on disk. In this state it remembers every machine that probes it.</summary>
+    /// <summary>True while the machine is discovering peers and has no member list on disk. A searching machine remembers every machine that probes
+    /// it.</summary>
     public bool IsSearching => IsUp && !Joins && OnDisk is null;
 
     /// <summary>The node's bootstrap progress, in a few words.</summary>
@@ -127,7 +128,7 @@ internal sealed class BootstrappingNode
         Machine = machine;
     }
 
-    /// <summary>Gives the machine its cluster identity. The machine runs as a member from now on.</summary>
+    /// <summary>Gives the machine its cluster identity. After this call, the machine runs as a cluster member.</summary>
     public void Admit(NodeIdentity identity)
     {
         End();

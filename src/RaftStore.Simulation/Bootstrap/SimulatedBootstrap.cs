@@ -10,11 +10,12 @@ using RaftStore.Simulation.Tracing;
 namespace RaftStore.Simulation.Bootstrap;
 
 /// <summary>Bootstraps a run's cluster by DNS discovery. Machines with empty disks find each other; some become initial members, and the others join. The rest
-/// of the run begins once a majority of the initial members has finished bootstrapping. The remaining machines finish in the background.</summary>
+/// of the run begins once a majority of the initial members has finished bootstrapping. The remaining machines finish bootstrapping or joining in the
+/// background.</summary>
 internal sealed class SimulatedBootstrap
 {
-    /// <summary>The time limit for bootstrapping once all faults have ended, in microseconds. A few one-second rounds are normally enough. If the disks hold
-    /// conflicting member lists, the operator also needs time to wipe them.</summary>
+    /// <summary>The time limit for bootstrapping once all faults have ended, in microseconds. Bootstrapping normally takes a few discovery rounds of one second
+    /// each. If the disks hold conflicting member lists, the operator also needs time to wipe the disks.</summary>
     private const long MaxHealedUs = 45_000_000;
 
     /// <summary>How often the operator checks for stuck machines, in microseconds. The operator acts no earlier than <c>StuckUs</c> after the faults
@@ -152,7 +153,7 @@ internal sealed class SimulatedBootstrap
         => _world.Coverage.Hit("machine joined by discovery", _nodes.Exists(node => node.Machine == machine) ? 1 : 0);
 
     /// <summary>Called when a machine has durably recorded that its cluster is bootstrapped. The machine starts as a member once a majority of the initial
-    /// members has done so. A real server may start as a member slightly earlier.</summary>
+    /// members has recorded the bootstrap. A real server may start as a member slightly earlier than a simulated machine.</summary>
     public void Formed(BootstrappingNode node, NodeIdentity identity)
     {
         if (IsBootstrapped)
@@ -171,7 +172,8 @@ internal sealed class SimulatedBootstrap
         }
     }
 
-    /// <summary>Called when a machine has stopped because its disk does not match a formed cluster. An operator restarts it with an empty disk.</summary>
+    /// <summary>Called when a machine has stopped because its disk does not match a formed cluster. An operator restarts the machine with an empty
+    /// disk.</summary>
     public void Refused(BootstrappingNode node)
     {
         _world.Coverage.Hit("initial member without its disk refused");
@@ -245,7 +247,7 @@ internal sealed class SimulatedBootstrap
         return node.Respond(request);
     }
 
-    // Returns a running member's responder. It handles probes, and requests from initial members that missed the bootstrap.
+    // Returns a running member's responder. The responder handles probes, and requests from initial members that missed the bootstrap.
     private BootstrapResponder ResponderOf(SimulatedMachine machine, NodeIdentity identity)
     {
         if (_responders.TryGetValue(machine.Number, out (int Incarnation, BootstrapResponder Responder) front) && front.Incarnation == machine.Incarnation)

@@ -9,7 +9,7 @@ using RaftStore.Simulation.Tracing;
 namespace RaftStore.Simulation.Clients;
 
 /// <summary>Generates requests for leases, locks, fences, retried writes and transactions, and checks the responses. There is one lock, and each client has at
-/// most one lease and one claim. No other requests use the same keys.</summary>
+/// most one lease and one claim. No other workload uses this workload's keys.</summary>
 internal sealed class CoordinationWorkload(SimulatedWorld world)
 {
     private const string Lock = ModelStore.LockName;
@@ -24,7 +24,7 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
     private long _fencedWith;
     private long _ids;
 
-    /// <summary>Only some seeds nest transactions. The seeds of the regression tests are not among them, so their runs stay the same.</summary>
+    /// <summary>Only some seeds nest transactions. The regression tests' seeds do not nest transactions, so their runs stay the same.</summary>
     private bool NestsTransactions => world.Seed % 14 == 9;
 
     /// <summary>Draws a client's next request.</summary>
@@ -97,7 +97,7 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
     /// <summary>Called if the outcome is unknown, or the request was refused.</summary>
     public void OnNoResponse(int number, SimulatedRequest request)
     {
-        // A revocation may have been applied even without a response. Forget the lease, so that its absence is not reported as an early expiry.
+        // A revocation may have been applied even without a response. Stop tracking the lease, so that a revoked lease is not reported as having expired early.
         _clients[number].Lease = request.Value == "revoke" ? 0 : _clients[number].Lease;
     }
 
@@ -129,7 +129,7 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
         return Request("transaction", new KvTransaction([KvCompare.Of(key, KvCompareTarget.Exists, KvCompareOperator.Equal, 0)], ifAbsent, ifPresent).Encode());
     }
 
-    // The nested put is refused if the client has no live lease. In that case the outer put must not be applied either.
+    // The nested put is refused if the client has no live lease. If the nested put is refused, the outer put must not be applied either.
     private SimulatedRequest DrawNested(byte[] key, long lease)
     {
         KvOperations ifOften = new();
@@ -178,14 +178,14 @@ internal sealed class CoordinationWorkload(SimulatedWorld world)
 
         public long TtlMs { get; set; }
 
-        /// <summary>When the last acknowledged renewal was sent.</summary>
+        /// <summary>The time at which the client sent its last acknowledged lease renewal.</summary>
         public long RenewedUs { get; set; }
 
         public long SentUs { get; set; }
 
         public long Token { get; set; }
 
-        /// <summary>The highest fencing token that any write had used successfully when this client sent its request.</summary>
+        /// <summary>The highest fencing token of any write that succeeded before this client sent its request.</summary>
         public long FencedBefore { get; set; }
     }
 }

@@ -6,7 +6,7 @@ using RaftStore.Simulation.Time;
 namespace RaftStore.Simulation.Clients;
 
 /// <summary>Generates requests that set and remove nested quotas, and writes that compete for their space. The model checks the responses and the usage. No
-/// other requests use the same keys.</summary>
+/// other workload uses this workload's keys.</summary>
 internal sealed class QuotaWorkload(ulong seed)
 {
     private const int MaxValueBytes = 60;
@@ -16,7 +16,7 @@ internal sealed class QuotaWorkload(ulong seed)
     private readonly RandomStream _random = new(seed, "quotas");
 
     /// <summary>Draws a request to send instead of the next ordinary one; null to send the ordinary one.</summary>
-    /// <remarks>One seed in 14 uses quotas. Changing the condition changes the runs of recorded seeds.</remarks>
+    /// <remarks>One seed in 14 uses quotas. Changing which seeds use quotas would change the runs of recorded seeds.</remarks>
     public SimulatedRequest? Draw()
         => seed % 28 is 10 or 17 && _random.OneIn(3) ? new(RequestKind.Quota, null, "quota", DrawCommand().ToArray()) : null;
 
@@ -28,7 +28,7 @@ internal sealed class QuotaWorkload(ulong seed)
         3 => DeleteCommand.Encode(DrawKey()),
         4 => PutCommand.Encode(DrawKey(), DrawValue(), lease: LeaseBinding.WithTtl(1000)),
 
-        // The key determines the command, so that every reuse of a key is a retry.
+        // The same idempotency key always gets the same command, so every reuse of the key is a retry.
         5 when _random.Below(40) is var number => IdempotentCommand.Encode($"quota{number}", PutCommand.Encode(Prefixes[number % 3], new byte[number])),
         < 11 => PutCommand.Encode(DrawKey(), DrawValue()),
         _ => DrawTransaction(mayNest: true).Encode(),

@@ -4,7 +4,7 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Clients;
 
-/// <summary>A client with at most one request in progress. It never repeats a write.</summary>
+/// <summary>A client with at most one request in progress. The client never repeats a write.</summary>
 internal sealed class SimulatedClient
 {
     private const long RequestTimeoutMs = 3_000;
@@ -176,7 +176,7 @@ internal sealed class SimulatedClient
                 _workload.Coordination.OnNoResponse(_number, request);
                 return false;
             case WriteCertainty.NotApplied:
-                // Do not record the write. If a read later returns its value, the linearizability check fails.
+                // Leave the rejected write out of the history. If a read later returns the rejected value, the linearizability check fails.
                 _workload.Counts.WritesNotApplied++;
                 return false;
             case WriteCertainty.Unknown:
@@ -216,7 +216,7 @@ internal sealed class SimulatedClient
         }
         else if (result.Status == KvStatus.ConditionFailed)
         {
-            // When a condition fails, the item is returned without its value. The linearizability check covers this case.
+            // When a condition fails, the item is returned without its value. Failed conditions on existing keys are left to the linearizability check.
             if (result.Previous is null)
             {
                 NoteRead(request.Key!, null, result.Revision);

@@ -6,9 +6,10 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Clients;
 
-/// <summary>A watch that lasts the whole run, pauses, and moves between machines. The changes it receives must equal the model's changes.</summary>
-/// <remarks>A watcher schedules no events, because each event draws a random number that affects the order of other events. So adding a watcher does not change
-/// a seed's run.</remarks>
+/// <summary>A watch that lasts the whole run, pauses, and moves between machines. The changes that the watcher receives must equal the model's
+/// changes.</summary>
+/// <remarks>A watcher schedules no events, because each event draws a random number that affects the order of other events. Adding a watcher does not change
+/// the run that a seed produces.</remarks>
 internal sealed class SimulatedWatcher
 {
     /// <summary>How long the watcher waits for a silent machine before it moves to another. The timeout is long enough that a watcher sometimes stays with a
@@ -45,7 +46,8 @@ internal sealed class SimulatedWatcher
         long nowUs = _world.Events.NowUs;
         if (machine.Replica!.View is null && _random.OneIn(2))
         {
-            // Move to this machine on purpose, to test a watch on a node that is loading a snapshot. Random moves would rarely cover that case.
+            // Move to this machine on purpose, to test a watch on a node that is loading a snapshot. A randomly chosen machine would rarely be loading a
+            // snapshot.
             (_machine, _last) = (machine, (machine, machine.Incarnation, machine.Replica.Snapshots.Installed));
         }
 

@@ -256,7 +256,7 @@ internal sealed class Workload
     {
         public List<SimulatedClient> Clients { get; } = [];
 
-        /// <summary>The machine's response count when these clients were last polled. A new request sets it to -1 to force another poll.</summary>
+        /// <summary>The machine's response count when these clients were last polled. A new request resets this count to -1 to force another poll.</summary>
         public long ResponsesSeen { get; set; } = -1;
     }
 }

@@ -1,6 +1,7 @@
 namespace RaftStore.Simulation.Disk;
 
-/// <summary>A read-only view of the data that would survive a worst-case power cut now. It copies nothing, and is valid until the disk is next used.</summary>
+/// <summary>A read-only view of the data that would survive a worst-case power cut now. The view copies nothing, and is valid until the disk is next
+/// used.</summary>
 internal sealed class DurableFileSystemView(SimulatedDirectory root) : IFileSystem
 {
     public IFile Open(string path, FileOpenMode mode) => mode != FileOpenMode.CreateNew && root.Find(path, durable: true) is SimulatedFile file

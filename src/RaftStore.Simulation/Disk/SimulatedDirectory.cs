@@ -83,9 +83,9 @@ internal sealed class SimulatedDirectory
 
 /// <summary>An atomic change of directory entries. A power cut may undo the change until every directory involved has been synced.</summary>
 /// <param name="From">The directory that loses a name; null for none.</param>
-/// <param name="Removed">The name that is removed.</param>
+/// <param name="Removed">The name of the directory entry to remove.</param>
 /// <param name="To">The directory that gains a name; null for none.</param>
-/// <param name="Added">The name that is added.</param>
+/// <param name="Added">The name of the directory entry to add.</param>
 /// <param name="Named">The file or directory with the new name.</param>
 internal sealed record DirectoryEntryChange(SimulatedDirectory? From, string Removed, SimulatedDirectory? To, string Added, object? Named)
 {

@@ -39,7 +39,8 @@ public sealed class SimulatedDisk : IFileSystem
     /// <summary>The number of sectors lost at power cuts so far.</summary>
     public long SectorsLost { get; private set; }
 
-    /// <summary>Cuts the machine's power at the <paramref name="operations"/>-th operation from now (1 is the next).</summary>
+    /// <summary>Schedules a power cut during a later disk operation. If <paramref name="operations"/> is 1, the power fails during the next
+    /// operation.</summary>
     public void CutPowerAfter(long operations) => _operationsUntilPowerCut = operations;
 
     /// <summary>How many operations have failed with EIO since the current process was started.</summary>
@@ -104,7 +105,7 @@ public sealed class SimulatedDisk : IFileSystem
         return copy;
     }
 
-    /// <summary>Copies the visible state to a new disk. This is the state that a restarted process finds after a kill.</summary>
+    /// <summary>Copies the visible state to a new disk. The visible state is what a process finds after it is killed and restarted.</summary>
     public SimulatedDisk CopyAsSeen()
     {
         SimulatedDisk copy = new(new RandomStream(0, "copy"));
@@ -122,7 +123,7 @@ public sealed class SimulatedDisk : IFileSystem
     /// <summary>A view of what <see cref="CopyDurable"/> would copy. The view is valid only until the disk is next used.</summary>
     internal DurableFileSystemView Durable => new(_root);
 
-    /// <summary>True once the file system fails every operation. Recovery needs a remount, which ends the process.</summary>
+    /// <summary>True once the file system fails every operation. A failed file system must be remounted, which ends the node's process.</summary>
     public bool HasGivenUp { get; private set; }
 
     /// <summary>A number that changes whenever the durable image's contents may have changed.</summary>

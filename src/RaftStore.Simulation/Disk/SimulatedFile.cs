@@ -5,8 +5,8 @@ namespace RaftStore.Simulation.Disk;
 
 /// <summary>A file with a visible and a durable version of each sector. A sector's versions differ if it was written since the last sync, or if a sync failed
 /// to write it.</summary>
-/// <remarks>Clean sectors are immutable, so the two versions and all copies of the file can share them. A dirty sector belongs only to this file's visible
-/// version. So copying a file is cheap, regardless of its length.</remarks>
+/// <remarks>Clean sectors are immutable, so the two versions and all copies of the file can share them. Dirty sectors are never shared. Sharing clean sectors
+/// makes copying a file cheap, regardless of its length.</remarks>
 internal sealed class SimulatedFile
 {
     public const int SectorBytes = 512;
@@ -35,8 +35,9 @@ internal sealed class SimulatedFile
     /// <summary>The durable image's current contents, for a later comparison.</summary>
     public DurableFileImage DurableFileImage => new((byte[]?[])_durable.Clone(), DurableLengthBytes);
 
-    /// <summary>Whether the first <c>bytes</c> bytes of the durable file still equal the given image. If the image is shorter than that, the file must also
-    /// have the image's length. Durable sectors are never changed in place, so sectors with the same reference need no comparison.</summary>
+    /// <summary>Whether the first <c>bytes</c> bytes of the durable file still equal the given image. If the compared range extends past the end of the image,
+    /// the file and the image must have the same length. Durable sectors are never changed in place, so sectors with the same reference need no
+    /// comparison.</summary>
     public bool IsUnchanged(in DurableFileImage image, long bytes)
     {
         if (bytes > image.LengthBytes && DurableLengthBytes != image.LengthBytes)
@@ -97,7 +98,7 @@ internal sealed class SimulatedFile
     }
 
     /// <summary>Simulates a failed sync on Linux: a random subset of the dirty sectors becomes durable, but all are marked clean. The unwritten sectors stay
-    /// readable until they are evicted from the page cache. No later sync writes them, and a power cut loses them.</summary>
+    /// readable until they are evicted from the page cache. Later syncs skip the unwritten sectors, so a power cut loses them.</summary>
     public void FailSync(RandomStream random)
     {
         foreach (int sector in TakeDirty())
@@ -116,7 +117,8 @@ internal sealed class SimulatedFile
         }
     }
 
-    /// <summary>Randomly keeps or loses each unsynced sector. Appends survive only up to the last kept sector. Sectors whose sync failed are lost.</summary>
+    /// <summary>Randomly keeps or loses each unsynced sector. Appended data survives only up to the last sector that is kept. Sectors whose sync failed are
+    /// lost.</summary>
     /// <returns>The number of lost sectors.</returns>
     public int PowerCut(RandomStream random)
     {
@@ -143,7 +145,7 @@ internal sealed class SimulatedFile
             }
         }
 
-        // Both versions hold zeros past the end of the file, so nothing needs clearing when the file grows again.
+        // The visible and durable versions both hold zeros past the end of the file, so nothing needs clearing when the file grows again.
         LengthBytes = DurableLengthBytes;
         return lost;
     }

@@ -11,7 +11,7 @@ internal sealed class SimulatedHandle(SimulatedDisk disk, string path, Simulated
     {
         disk.CheckSpace("pwrite", path, offsetBytes + source.Length - file.LengthBytes);
 
-        // Write first: disk.Operation may cut the power, and a random part of this write should then survive.
+        // Write before calling disk.Operation, which may cut the power. A random part of this write should survive the power cut.
         file.Write(offsetBytes, source);
         disk.Operation("pwrite", path, offsetBytes);
     }

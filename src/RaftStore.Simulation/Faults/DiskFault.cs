@@ -19,8 +19,8 @@ internal sealed class DiskFault
     private readonly ClusterInvariants _invariants;
     private readonly RandomStream _random;
 
-    // The durable state of each machine when its disk was damaged, by machine number. The machine must never run with an older state. The exception is a power
-    // cut that loses the record of the log's durable end: the damage then looks like a torn tail.
+    // The durable state of each machine when its disk was damaged, by machine number. The machine must not run with an older state, unless a power cut loses
+    // the record of the log's durable end. Without that record, the damage looks like a torn tail.
     private readonly Dictionary<int, (long Committed, long Term, long SectorsLost)> _known = [];
 
     public DiskFault(SimulatedWorld world, MembershipWorkload membership, ClusterInvariants invariants)
@@ -77,7 +77,8 @@ internal sealed class DiskFault
         {
             work();
 
-            // If a disk error caused no exception, the process retried or ignored it. That is unsafe, because the disk's contents are unknown.
+            // If a disk error caused no exception, the process retried or ignored it. Continuing after a disk error is unsafe, because the disk's contents are
+            // unknown.
             SimAssert.That(machine.Disk.IoErrors == 0, $"the disk of {machine.Id} failed with EIO, but its node keeps running");
             return true;
         }
@@ -88,7 +89,7 @@ internal sealed class DiskFault
         catch (StorageIoException exception)
         {
             // A node must keep running on a full disk, which fails only writes that need more space. An injected ENOSPC can also fail a sync, which leaves the
-            // disk's contents unknown. So the node may stop after an injected ENOSPC.
+            // disk's contents unknown. The node is therefore allowed to stop after an injected ENOSPC.
             bool isPlanned = exception == machine.Disk.PlannedFailure;
             SimAssert.That(exception.Errno != NoSpace || isPlanned, $"{machine.Id} stops because its disk is full: {exception.Message}");
             _world.Coverage.Hit("log failed");
@@ -119,8 +120,8 @@ internal sealed class DiskFault
         }
         catch (LostEntriesException exception) when (machine.IsDamaged)
         {
-            // After a power cut, the node mistook the damage for a torn tail and started. It detected the lost entries when a heartbeat's commit index was
-            // beyond the end of its durable log.
+            // After a power cut, the node mistook the damage for a torn tail and started. The node detected the lost entries when a heartbeat's commit index
+            // was beyond the end of its durable log.
             Replace(machine, exception);
             _world.Coverage.Hit("lost entries noticed, node replaced");
             return false;
@@ -176,7 +177,7 @@ internal sealed class DiskFault
         });
     }
 
-    // Damages a disk, whether its process runs or not. From now on the machine counts as lost, since any later read may hit the damage.
+    // Damages a disk, whether its process runs or not. A machine with a damaged disk counts as lost, since any later read may hit the damage.
     private void Rot(SimulatedMachine machine)
     {
         if (_membership.IsChangingVoters || machine.IsDamaged || machine.Replica is not { } replica || !_membership.Budget.CanLose([machine]))

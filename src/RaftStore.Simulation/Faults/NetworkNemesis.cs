@@ -233,7 +233,7 @@ internal sealed class NetworkNemesis
         EndLater(() => _world.Network.Clear(partition));
     }
 
-    // Half of the faults last until the whole network is repaired.
+    // Half of the link faults end after a random delay; the rest last until the whole network is repaired.
     private void EndLater(Action end)
     {
         if (_random.OneIn(2))

@@ -4,7 +4,8 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Faults;
 
-/// <summary>Delays the leader's links. During other faults, only safety is checked. In a healed cluster, leadership must also move (ADR 33).</summary>
+/// <summary>Delays the leader's links. During other faults, only safety is checked. Once the other faults have ended, a slow leader must also hand over
+/// leadership (ADR 33).</summary>
 internal sealed class SlowLeaderFault(SimulatedWorld world)
 {
     private const long MinDelayUs = 100_000;
@@ -18,7 +19,7 @@ internal sealed class SlowLeaderFault(SimulatedWorld world)
     /// <summary>How long the preferred member leads undisturbed, so that its earlier round-trip measurements expire even on a slow clock.</summary>
     private const long CalmMs = 9_000;
 
-    /// <summary>How long the slow member must stay a follower. With healthy links, it would regain leadership in less time.</summary>
+    /// <summary>How long the slow member must stay a follower. A member with healthy links would regain leadership within this time.</summary>
     private const long WatchMs = 14_000;
 
     private readonly RandomStream _random = new(world.Seed, "slow leader");
@@ -44,8 +45,8 @@ internal sealed class SlowLeaderFault(SimulatedWorld world)
         });
     }
 
-    /// <summary>In some runs, gives one voter the highest priority and restarts it. That voter must become leader, step down once its links are slow, and then
-    /// stay a follower. The cluster must have converged.</summary>
+    /// <summary>In some runs, gives one voter the highest priority and restarts it. The preferred voter must become leader, step down once its links are slow,
+    /// and then stay a follower. The cluster must have converged.</summary>
     /// <param name="runUntil">Runs the world until the condition holds.</param>
     public void CheckPolicy(Configuration members, Action<Func<bool>> runUntil)
     {

@@ -178,7 +178,7 @@ internal sealed class ClusterInvariants
     }
 
     // I5: the term, commit index, applied index, revision and compacted revision never decrease while a process runs. A restart may lower the commit index and
-    // the values derived from it, but only down to what is on disk. The Started method checks restarts.
+    // the values derived from it, but only down to what is on disk. The values after a restart are checked in Started().
     private static void CheckMonotony(NodeId id, ObservedStatus before, ObservedStatus now)
     {
         SimAssert.That(now.Term >= before.Term, $"{id} goes back from term {before.Term} to {now.Term}");
@@ -189,7 +189,8 @@ internal sealed class ClusterInvariants
         SimAssert.That(now.Compacted >= before.Compacted, $"{id} goes back from compacted revision {before.Compacted} to {now.Compacted}");
     }
 
-    // A node applies only committed entries, and commits only entries that it has. They may not be durable yet: see DurabilityInvariants.AppliedEarly.
+    // A node applies only committed entries, and commits only entries that it has. Applied entries may not be durable on this node yet: see
+    // DurabilityInvariants.AppliedEarly.
     private static void CheckOrder(NodeId id, RaftNode core, ObservedStatus now)
     {
         SimAssert.That(now.Commit <= core.LastEntry.Index, $"{id} has commit index {now.Commit} in a log that ends in {core.LastEntry}");
@@ -263,7 +264,7 @@ internal sealed class ClusterInvariants
         }
     }
 
-    // I4 and I10: all nodes apply the same entries, in order and exactly once. So all nodes have the same state at a given index.
+    // I4 and I10: all nodes apply the same entries, in order and exactly once. All nodes must therefore have the same state at a given log index.
     private void CheckHash(NodeId id, long index, Kv.Reads.KvView view)
     {
         if (Corruption.IsIn(view))

@@ -33,7 +33,7 @@ internal sealed class ConfigurationInvariants
     public (long Index, Configuration Configuration)? LastOf(NodeId id) =>
         _seen.TryGetValue(id, out ObservedMembership? seen) ? (seen.Index, seen.Configuration) : null;
 
-    /// <summary>Called when a batch with a configuration is committed. The commit happened in the given term or earlier.</summary>
+    /// <summary>Called when a batch with a configuration is committed. The batch was committed in the given term or in an earlier term.</summary>
     public void Commit(EntryBatch batch, long term)
     {
         foreach (Entry entry in batch)

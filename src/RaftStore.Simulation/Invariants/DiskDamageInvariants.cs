@@ -6,8 +6,8 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Checks startup after a single disk fault: the node must either refuse to start and name the file, or recover all its data. It must never run with a
-/// shortened log, a different vote or a different state. The check copies live disks in the state that a killed process would leave.</summary>
+/// <summary>Checks startup after a single disk fault: the node must either refuse to start and name the file, or recover all its data. The node must never run
+/// with a shortened log, a different vote or a different state. The check copies live disks in the state that a killed process would leave.</summary>
 internal sealed class DiskDamageInvariants
 {
     private const long MaxEveryUs = 8_000_000;

@@ -11,7 +11,7 @@ namespace RaftStore.Simulation.Invariants;
 /// recovery code then reads the copy.</summary>
 internal sealed class DurabilityInvariants
 {
-    /// <summary>Reading a durable image costs far more than a step, so only one in this many entries is checked.</summary>
+    /// <summary>Only one in this many entries is checked, because reading a durable image costs far more than a simulation step.</summary>
     private const int CheckedOneIn = 8;
 
     private readonly SimulatedWorld _world;
@@ -28,7 +28,7 @@ internal sealed class DurabilityInvariants
         _random = new RandomStream(world.Seed, "platters");
     }
 
-    /// <summary>Records that a machine shows this revision at this applied index.</summary>
+    /// <summary>Records a store's revision at the given applied index.</summary>
     public void Shows(long revision, long index) => _states.Add((revision, index));
 
     /// <summary>I7: every acknowledged write is durable on a quorum, not just in memory.</summary>
@@ -39,12 +39,12 @@ internal sealed class DurabilityInvariants
             return;
         }
 
-        // Find the highest applied index at which the store's revision was below the write's revision. The write's entry must come after that index.
+        // Find the last applied index at which the store had not yet reached the write's revision. The write's log entry must have a higher index.
         CheckQuorum(_states.GetViewBetween((0, 0), (revision - 1, long.MaxValue)).Max.Index + 1, $"revision {revision} was acknowledged");
     }
 
-    /// <summary>Called when a machine has applied an entry that is not on its own disk. The entry must be durable on a quorum of other machines. Otherwise a
-    /// power cut could undo a write that clients have already read.</summary>
+    /// <summary>Called when a machine has applied an entry that is not on its own disk. The entry must be durable on a quorum of other machines. Without a
+    /// durable quorum, a power cut could undo a write that clients have already read.</summary>
     public void AppliedEarly(NodeId id, long index)
     {
         if (_random.OneIn(CheckedOneIn))
@@ -144,7 +144,7 @@ internal sealed class DurabilityInvariants
 
     private static EntryId LastOf(RecoveredLog log) => log.Batches.Count == 0 ? log.Base : log.Batches[^1].Last;
 
-    // Scans the log as startup does, but writes nothing. This runs every few acknowledgements, so it must be much cheaper than a startup.
+    // Scans the log as startup does, but writes nothing. The scan runs every few acknowledgements, so it must be much cheaper than a startup.
     private LiveLogReader Read(SimulatedMachine machine)
     {
         if (!_readers.TryGetValue(machine.Number, out DurableStateReader? reader))

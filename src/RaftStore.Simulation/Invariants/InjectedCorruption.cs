@@ -12,13 +12,13 @@ internal sealed record CorruptKeyVersion(string Key, long ModRevision)
     /// <summary>The first byte of every corrupted value. No client writes a value that starts with this byte.</summary>
     public const byte Mark = (byte)'w';
 
-    /// <summary>True for a value that nobody wrote.</summary>
+    /// <summary>True if the value was produced by the injected corruption, not by a client.</summary>
     public static bool IsCorrupt(string? value) => value is { Length: > 0 } && value[0] == Mark;
 }
 
 /// <summary>Tracks a value that a fault has corrupted in one machine's state.</summary>
-/// <remarks>The corrupted value is known, so every wrong state and every wrong response can be recognised. They are exempt from the checks of state equality
-/// and linearizability; all other checks still apply. The value can reach another machine only in a snapshot from a corrupted leader.</remarks>
+/// <remarks>The corrupted value is known, so every wrong state and every wrong response can be recognised. Corrupted states and responses are exempt only from
+/// the state equality and linearizability checks. The corrupted value can reach another machine only in a snapshot from a corrupted leader.</remarks>
 internal sealed class InjectedCorruption(SimulatedWorld world)
 {
     private bool _hasLed;
@@ -43,7 +43,7 @@ internal sealed class InjectedCorruption(SimulatedWorld world)
         using StoreLock.LockScope scope = view.Versions.Lock.Read();
         byte[] key = Encoding.ASCII.GetBytes(Version.Key);
 
-        // A version that the state has dropped may still be in memory.
+        // A key version may still be in memory after the store has dropped it.
         return view.Versions.Find(key, ChangeId.EndOf(Math.Max(Version.ModRevision, view.Summary.DroppedRevision))) is { } version
             && version.ModRevision == Version.ModRevision && version.Value is [CorruptKeyVersion.Mark, ..];
     }
@@ -68,7 +68,8 @@ internal sealed class InjectedCorruption(SimulatedWorld world)
     }
 
     /// <summary>Called when a client received a value. Reads of a corrupted value are left out of the recorded history.</summary>
-    /// <returns>True if the value is corrupted. The run then fails, unless this machine or a past or present leader has the injected fault.</returns>
+    /// <returns>True if the value is corrupted. A corrupted value fails the run, unless this machine's state is corrupted or the corrupted machine has been
+    /// leader.</returns>
     public bool IsExpected(SimulatedMachine machine, string? value)
     {
         if (!CorruptKeyVersion.IsCorrupt(value))

@@ -30,7 +30,7 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
 
         seen.Looked = log.Last;
 
-        // Committed entries are checked only once, so check again only when the commit index has changed.
+        // Each committed entry needs only one check, so skip the check if the commit index is unchanged.
         EntryId commit = new(core.CommitIndex, log.TermAt(core.CommitIndex));
         if ((everything || seen.Commit != commit) && CheckCommitted(machine.Id, commit, core.Term))
         {
@@ -38,8 +38,8 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         }
     }
 
-    /// <summary>I3: a committed entry is in the log of every later leader. The exception is a node that belatedly wins an election for an older term. That node
-    /// may lack the entry, which is safe because a quorum has already moved to a newer term.</summary>
+    /// <summary>I3: a committed entry is in the log of every later leader. This rule does not apply to a node that wins an election for an older term after the
+    /// entry was committed. An outdated leader may safely lack the entry, because a quorum has already moved to a newer term.</summary>
     public void BecameLeader(SimulatedMachine machine)
     {
         RaftNode core = machine.Replica!.Core;
@@ -68,7 +68,8 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         return looked.Index > log.Base.Index && log.HoldsBoundary(looked) ? log.PositionOf(looked.Index) + 1 : 0;
     }
 
-    // I2: entries with the same index and term have the same batch and the same previous entry. By induction, the logs match up to that entry.
+    // I2: entries with the same index and term have the same batch and the same previous entry. By induction, two logs that share an entry are identical up to
+    // that entry.
     private void CheckMatching(NodeId id, EntryBatch batch, EntryId before)
     {
         ObservedEntryBatch here = new(batch.LastIndex, batch.Crc, before);
@@ -85,8 +86,8 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         }
     }
 
-    // I8, with I2: an entry committed at an index stays committed there, on every node. This walks back from the commit index through the recorded batches,
-    // since this node may no longer have them in memory. Returns false if no recorded batch ends at the commit index.
+    // I8, with I2: an entry committed at an index stays committed there, on every node. The check walks back from the commit index through the batches that the
+    // simulator recorded, because the node may have freed its own copies. Returns false if no recorded batch ends at the commit index.
     private bool CheckCommitted(NodeId id, EntryId end, long term)
     {
         bool isKnown = _byEnd.ContainsKey(end);
@@ -116,7 +117,8 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
         return isKnown;
     }
 
-    // I9: entries may be replaced while they are being written. The durable index must not cover their indexes until the replacements are on disk.
+    // I9: log entries may be truncated and replaced while they are being written to disk. The durable index must stay below the replaced entries until their
+    // replacements are on disk.
     private void CheckDurable(ObservedLog seen, SimulatedMachine machine, RaftNode core)
     {
         if (!seen.IsTruncatedWhileWriting || machine.IsDamaged)
@@ -130,7 +132,7 @@ internal sealed class LogInvariants(ClusterInvariants invariants, ConfigurationI
             return;
         }
 
-        // A lower term on disk means that the old, replaced entry is still there. A higher term may be that of a snapshot that covers the entry.
+        // A lower term on disk means that the old, replaced entry is still there. A higher term on disk may come from a snapshot that includes the entry.
         seen.Durable = durable;
         long onDisk = invariants.DurableTermAt(machine, durable.Index);
         SimAssert.That(onDisk >= durable.Term,

@@ -22,11 +22,11 @@ internal sealed class ModelInvariants(ClusterInvariants invariants)
 
     public ModelKeyspace Keys => _store.Keys;
 
-    /// <summary>The model does not support settings changes, so this real store applies them. It is created lazily, so that an exception from its constructor
-    /// is reported as a failure of the run.</summary>
+    /// <summary>A real store that applies settings changes, which the model does not support. The store is created lazily, so that an exception from its
+    /// constructor is reported as a failure of the run.</summary>
     private KvStore Settings => field ??= new();
 
-    /// <summary>The highest revision that compaction or the retention settings allow a node to drop at the given log index.</summary>
+    /// <summary>The highest revision that a node may have dropped at the given log index, through compaction or the retention settings.</summary>
     public long DroppableAt(long index) => _entries[(int)index].Droppable;
 
     /// <summary>Called once for each committed batch, in order.</summary>
@@ -46,7 +46,7 @@ internal sealed class ModelInvariants(ClusterInvariants invariants)
         }
     }
 
-    /// <summary>Compares a state with the model if both are at the same index. The keys are checked by the watchers instead.</summary>
+    /// <summary>Compares a state with the model if both are at the same index. This method does not compare keys, because the watchers check them.</summary>
     public void CheckState(NodeId id, KvView view)
     {
         if (view.AppliedIndex != Index)

@@ -5,7 +5,8 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>I5: a node's durable index and a leader's match indexes never decrease. Commits depend on these indexes.</summary>
+/// <summary>I5: a node's durable index and a leader's match indexes never decrease. A leader computes its commit index from the durable and match
+/// indexes.</summary>
 internal sealed class ProgressInvariants
 {
     private readonly Dictionary<NodeId, ObservedProgress> _seen = [];

@@ -4,8 +4,8 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Checks, from the messages alone, that a leader returns a read index only when that is safe (thesis §6.4). This finds every unsafe read index,
-/// whereas a client would notice one only if another leader wrote at the same moment.</summary>
+/// <summary>Checks, from the messages alone, that a leader returns a read index only when that is safe (thesis §6.4). Checking the messages finds every unsafe
+/// read index. A client would notice an unsafe read index only if another leader wrote at the same moment.</summary>
 internal sealed class ReadInvariants
 {
     private readonly Dictionary<(NodeId From, long Id), PendingReadIndex> _asked = [];

@@ -11,15 +11,16 @@ internal sealed class RecoveryInvariants(SimulatedWorld world)
 {
     private const long RaiseBy = 1_000_000;
 
-    /// <summary>The approximate number of disk operations of a recovery. Power cuts are drawn from a slightly larger range, so some cuts never
-    /// happen.</summary>
+    /// <summary>The approximate number of disk operations of a recovery. This value is slightly too high, so some recoveries finish before their scheduled
+    /// power cut.</summary>
     private const int MaxOperations = 80;
 
     private const int MaxCuts = 3;
 
     private readonly RandomStream _random = new(world.Seed, "recovery");
 
-    /// <summary>Recovers a machine that has converged and synced, so its disk has every acknowledged write and nothing else.</summary>
+    /// <summary>Runs a recovery on a machine that has applied and synced its whole log. The machine's disk has every acknowledged write and nothing
+    /// else.</summary>
     public void AtEnd()
     {
         // Use only machines that have applied their whole log. A recovery keeps uncommitted entries, and applying them could change the state.

@@ -12,7 +12,7 @@ using RaftStore.Simulation.Tracing;
 namespace RaftStore.Simulation.Invariants;
 
 /// <summary>I12: every queue, table and buffer stays within its limit. Runs are too short to reach the larger limits, so each usage counter is also recomputed
-/// from the actual objects. This finds double counting and leaks long before the limit is reached.</summary>
+/// from the actual objects. Recomputing the counters reveals double counting and leaks long before the limit is reached.</summary>
 internal static class ResourceLimitInvariants
 {
     /// <summary>The maximum writable space of a log, in bytes: the active segment, the recycled segments, and one more segment.</summary>
@@ -34,8 +34,8 @@ internal static class ResourceLimitInvariants
         }
     }
 
-    /// <summary>Called when a starting node has read its disk. Startup must not need more memory than the running node did. So it must apply and free every
-    /// entry, except those that can still be truncated or that a follower may need.</summary>
+    /// <summary>Called when a starting node has read its disk. Startup must not need more memory than the running node did. Startup must therefore apply and
+    /// free every entry, except those that can still be truncated or that a follower may need.</summary>
     public static void CheckStart(NodeId id, RecoveredNode recovered)
     {
         RecoveredLog found = recovered.Found;
@@ -57,8 +57,8 @@ internal static class ResourceLimitInvariants
         Check(id, "bytes of applied entries that are kept", mustKeep ? 0 : log.AppliedBytes, core.Options.CatchUpBytes);
         Check(id, "reads waiting for a confirmation", core.ReadsWaiting, core.Options.MaxPendingReads);
 
-        // UnappliedBytes must be zero when all entries are applied, because the leader rejects proposals when it exceeds MaxUnappliedBytes. That limit does not
-        // apply to entries from earlier terms, the leader's first entry, or configuration entries.
+        // UnappliedBytes must be zero when all entries are applied, because the leader rejects proposals when this counter exceeds MaxUnappliedBytes.
+        // MaxUnappliedBytes does not apply to entries from earlier terms, the leader's first entry, or configuration entries.
         bool isAllApplied = log.AppliedIndex == log.Last.Index;
         SimAssert.That((log.UnappliedBytes == 0) == isAllApplied && log.UnappliedBytes >= 0,
             $"{id} has applied {log.AppliedIndex} of a log up to {log.Last} and counts {log.UnappliedBytes} bytes unapplied");

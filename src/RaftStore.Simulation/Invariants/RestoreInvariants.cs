@@ -60,7 +60,7 @@ internal static class RestoreInvariants
 
         if (identity.State == BootstrapPhase.Forming)
         {
-            // Complete the bootstrap, as the node would at startup, since it is the only initial member.
+            // A restored node is the only initial member, so it would complete the bootstrap at startup. Complete the bootstrap here in the same way.
             directory.WriteIdentity(identity with { State = BootstrapPhase.Formed });
         }
 

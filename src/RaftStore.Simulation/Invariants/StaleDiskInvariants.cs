@@ -7,14 +7,15 @@ using RaftStore.Simulation.Tracing;
 
 namespace RaftStore.Simulation.Invariants;
 
-/// <summary>Checks a node whose disk was restored from an older copy. A heartbeat may reveal that the copy lacks acknowledged entries. The node must then stop
-/// before it sends anything. If the node does not know the leader, it stops only after a long time without a leader. The check starts these nodes outside the
-/// run, on copies of live disks, and forwards the original machines' heartbeats to them.</summary>
+/// <summary>Checks a node whose disk was restored from an older copy. A heartbeat may reveal that the copy lacks acknowledged entries. A node that detects lost
+/// entries must stop before it sends anything. If the node does not know the leader, it stops only after a long time without a leader. The check starts a
+/// shadow node on a copy of a live machine's disk, outside the simulated cluster. Heartbeats sent to the original machine are forwarded to the shadow
+/// node.</summary>
 internal sealed class StaleDiskInvariants(SimulatedWorld world)
 {
     private const int CopiesOneIn = 200;
 
-    /// <summary>More than twice the longest election timeout.</summary>
+    /// <summary>How long a shadow node goes without a leader, in milliseconds: more than twice the longest election timeout.</summary>
     private const int WithoutLeaderMs = 4100;
 
     private readonly RandomStream _random = new(world.Seed, "older copies");
@@ -47,7 +48,8 @@ internal sealed class StaleDiskInvariants(SimulatedWorld world)
         }
     }
 
-    // Keeps a copy of the disk, unless the node is the only voter in that copy. A sole voter gets no heartbeats, so it cannot detect an old copy.
+    // Keeps a copy of the disk, unless the node is the only voter in that copy. A sole voter gets no heartbeats, so it cannot detect that its disk is out of
+    // date.
     private void Keep(SimulatedMachine machine)
     {
         SimulatedDisk copy = machine.Disk.CopyAsSeen();
@@ -108,7 +110,7 @@ internal sealed class StaleDiskInvariants(SimulatedWorld world)
 
         public bool Send(NodeId to, PeerChannel channel, PeerFrame frame)
         {
-            // Ignore state hash frames. They are harmless, because even an old copy of the disk has the correct hash for the entries it applied.
+            // Ignore state hash frames. Sending a state hash is harmless, because even an old copy of the disk has the correct hash for the entries it applied.
             FramesSent += frame.Head.Span[12] == (byte)FrameKind.StateHash ? 0 : 1;
             return false;
         }

@@ -2,8 +2,8 @@ using RaftStore.Simulation.Time;
 
 namespace RaftStore.Simulation.Machines;
 
-/// <summary>The faults injected while machines bootstrap a cluster by DNS discovery. They are drawn like a <see cref="FaultProfile"/>, but from a separate
-/// random stream.</summary>
+/// <summary>The faults injected while machines bootstrap a cluster by DNS discovery. Discovery faults are drawn like a <see cref="FaultProfile"/>, but from a
+/// separate random stream.</summary>
 public sealed record DiscoveryFaults
 {
     /// <summary>On average, one in this many runs bootstraps by discovery.</summary>
@@ -40,7 +40,7 @@ public sealed record DiscoveryFaults
     /// <summary>Mean time between disk losses of machines without a cluster, in milliseconds; 0 for none.</summary>
     public int WipeEveryMs { get; init; }
 
-    /// <summary>Maximum duration of these faults, in milliseconds. After that, a cluster must form.</summary>
+    /// <summary>Maximum duration of these faults, in milliseconds. A cluster must form once the faults have ended.</summary>
     public required int FaultyMs { get; init; }
 
     /// <summary>Draws the faults for a seed; null if the run uses a static list of initial members.</summary>

@@ -31,8 +31,8 @@ public sealed record FaultProfile
     /// <summary>Mean time between periods with little or no free disk space, in milliseconds; 0 for none.</summary>
     public int DiskFullEveryMs { get; init; }
 
-    /// <summary>Mean time between faults that damage data already on a disk, in milliseconds; 0 for none. The damage may make the machine unusable. Used only
-    /// in runs that do not tamper with a machine's state.</summary>
+    /// <summary>Mean time between faults that damage data already on a disk, in milliseconds; 0 for none. A damaged disk may make its machine unusable. Used
+    /// only in runs that do not tamper with a machine's state.</summary>
     public int DamageEveryMs { get; init; }
 
     /// <summary>How many log writes in a thousand hang, for up to three seconds.</summary>
@@ -65,10 +65,11 @@ public sealed record FaultProfile
     /// <summary>Whether one machine receives false state hashes. Requires a fixed membership and enough other machines that can lead.</summary>
     public required bool FalsifiesHashes { get; init; }
 
-    /// <summary>Whether one machine's state is corrupted. It has the same preconditions as <see cref="FalsifiesHashes"/>; no run has both faults.</summary>
+    /// <summary>Whether one machine's state is corrupted. This fault has the same preconditions as <see cref="FalsifiesHashes"/>; no run has both
+    /// faults.</summary>
     public required bool CorruptsState { get; init; }
 
-    /// <summary>The total request rate of all clients, per virtual second. If 0, each client waits a random time after each response.</summary>
+    /// <summary>The total request rate of all clients, per virtual second. If the rate is 0, each client waits a random time after each response.</summary>
     public int OperationsPerSecond { get; init; }
 
     /// <summary>The faults during DNS discovery; null if the run uses a static list of initial members.</summary>

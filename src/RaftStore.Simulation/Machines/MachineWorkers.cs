@@ -23,7 +23,7 @@ internal sealed class MachineWorkers
         _machine = machine;
         _diskTimes = new RandomStream(world.Seed, $"disk times {machine.Number}");
 
-        // Created once, because it is scheduled repeatedly.
+        // Create these delegates once, because they are scheduled repeatedly.
         (_runLog, _runLogOnce) = (() => OnDisk(_runLogOnce!), RunLogOnce);
     }
 

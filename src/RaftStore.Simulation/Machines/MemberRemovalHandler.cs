@@ -23,10 +23,10 @@ internal sealed class MemberRemovalHandler
         _random = new RandomStream(world.Seed, $"departure {machine.Number}");
     }
 
-    /// <summary>Called when the process has ended. The next process must learn of the removal again.</summary>
+    /// <summary>Called when the process has ended. A restarted process does not remember that the member was removed.</summary>
     public void Reset() => _isBegun = false;
 
-    /// <summary>Called when the process knows that it was removed. It stops a little later.</summary>
+    /// <summary>Called when the process knows that it was removed. The process stops after a short delay.</summary>
     public void Begin(string source)
     {
         if (!_isBegun)

@@ -7,7 +7,8 @@ internal sealed class PeerFailureReporter(SimulatedWorld world)
 {
     private readonly RandomStream _random = new(world.Seed, "failure evidence");
 
-    /// <summary>Called when a process has ended on a machine that keeps running. The kernel closes its connections, so every reachable peer notices.</summary>
+    /// <summary>Called when a process has ended on a machine that keeps running. The kernel closes the process's connections, so every reachable peer
+    /// notices.</summary>
     public void ProcessEnded(NodeId id)
     {
         foreach (SimulatedMachine peer in world.Machines)

@@ -33,8 +33,8 @@ internal sealed class SimulatedMachine : IPeerTransport
 
     /// <summary>Creates a machine that belongs to no cluster yet.</summary>
     /// <param name="number">The machine's number in the world, from 1.</param>
-    /// <param name="name">Its name; null to derive it from the number.</param>
-    /// <param name="address">Where peers reach it; null to derive it from the number.</param>
+    /// <param name="name">The machine's name; null to derive the name from the machine's number.</param>
+    /// <param name="address">The machine's peer address; null to derive the address from the machine's number.</param>
     public SimulatedMachine(SimulatedWorld world, int number, string? name, string? address)
     {
         _world = world;
@@ -49,7 +49,7 @@ internal sealed class SimulatedMachine : IPeerTransport
         _removal = new MemberRemovalHandler(world, this);
         ApplyDelay = new ApplyDelay(world, this);
 
-        // Created once, because it is scheduled repeatedly.
+        // Create the delegate once, because it is scheduled repeatedly.
         _runLoop = RunLoop;
         int drift = world.Profile.MaxDriftPercent;
         _clockPercent = 100 + (drift == 0 ? 0 : (int)_random.Between(-drift, drift));
@@ -61,13 +61,13 @@ internal sealed class SimulatedMachine : IPeerTransport
 
     public string Address { get; }
 
-    /// <summary>The machine's <c>--zone</c>; empty for none. Change it only while the process is down.</summary>
+    /// <summary>The machine's <c>--zone</c>; empty for none. Change the zone only while the process is down.</summary>
     public string Zone { get; set; }
 
     /// <summary>The machine's member id; none until the machine joins.</summary>
     public NodeId Id { get; private set; }
 
-    /// <summary>True once the machine's disk is lost. The machine never returns as the same member.</summary>
+    /// <summary>True once the machine's disk is lost. A machine that has lost its disk never returns under the same member id.</summary>
     public bool IsWiped { get; private set; }
 
     /// <summary>True once the machine has learned that it was removed. It never starts again.</summary>
@@ -76,7 +76,7 @@ internal sealed class SimulatedMachine : IPeerTransport
     /// <summary>True if the machine stays off after the faults have ended.</summary>
     public bool IsOffForGood { get; private set; }
 
-    /// <summary>True once the machine's disk was damaged. From then on, the node may refuse to start.</summary>
+    /// <summary>True once the machine's disk was damaged. A node with a damaged disk may refuse to start.</summary>
     public bool IsDamaged { get; set; }
 
     /// <summary>True if the machine is running or may be started.</summary>
@@ -338,7 +338,7 @@ internal sealed class SimulatedMachine : IPeerTransport
         }
     }
 
-    /// <summary>Schedules an action in this incarnation of the process. The action is delayed while the process is paused.</summary>
+    /// <summary>Schedules an action in this incarnation of the process. If the process is paused, the action waits until the process resumes.</summary>
     public void Schedule(long delayUs, Action happen)
     {
         int incarnation = Incarnation;

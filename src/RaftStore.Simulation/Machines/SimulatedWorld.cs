@@ -109,7 +109,7 @@ internal abstract class SimulatedWorld
         machine.Start();
     }
 
-    /// <summary>Records that an initial member was lost before it ever ran. Its id is never assigned again.</summary>
+    /// <summary>Records that an initial member was lost before it ever ran. The lost member's id is never assigned again.</summary>
     public void LoseInitialMember(SimulatedMachine machine, NodeId id)
     {
         machine.MarkLost(id);

@@ -5,7 +5,7 @@ using RaftStore.Simulation.Time;
 namespace RaftStore.Simulation.Membership;
 
 /// <summary>Decides which machines may be lost permanently. The remaining machines must form a quorum of the active configuration (of both voter sets, if it is
-/// joint), and of any that may follow automatically. So a stuck cluster always indicates a bug.</summary>
+/// joint), and of any configuration that may follow automatically. Because a quorum always survives, a stuck cluster indicates a bug.</summary>
 internal sealed class FaultBudget
 {
     private readonly SimulatedWorld _world;
@@ -51,7 +51,7 @@ internal sealed class FaultBudget
             .Where(CanLose).MaxBy(machines => machines.Length);
         if ((_random.OneIn(2) && zone is null) || _membership.IsChangingVoters || _world.Profile.FalsifiesHashes || _world.Profile.CorruptsState)
         {
-            // Leave no machine broken: a pending membership change may need every machine, and a quarantined machine cannot replace a broken leader.
+            // Let every machine recover. A pending membership change may need every machine, and a quarantined machine cannot replace a broken leader.
             return broken;
         }
 
@@ -90,7 +90,8 @@ internal sealed class FaultBudget
         }
     }
 
-    // Any learner may already be a voter. A leader promotes learners automatically, and is slow to notice that a learner is down.
+    // Assume that any learner may already have been promoted to a voter. A leader promotes learners automatically, and is slow to notice that a learner is
+    // down.
     private IEnumerable<IReadOnlyCollection<NodeId>> PossibleVoters()
     {
         foreach (Configuration configuration in PossibleConfigurations())

@@ -11,7 +11,8 @@ internal sealed class JoiningNode
     private const long MaxAskEveryUs = 800_000;
     private const long TimeoutMs = 4_000;
 
-    /// <summary>Once in this many successful joins, the machine loses power before it gets the response, and retries later.</summary>
+    /// <summary>The odds (1 in N) that the machine loses power after a successful join, before the response arrives. The machine retries the join
+    /// later.</summary>
     private const int ForgetOneIn = 4;
 
     private readonly SimulatedWorld _world;
@@ -78,7 +79,7 @@ internal sealed class JoiningNode
         {
             case AdminResult.NameOrAddressTaken when IsLost(outcome.Member):
             case AdminResult.ClaimedByAnother when IsLost(outcome.Member) || _world.Machine(outcome.Member) is null:
-                // The name belongs to a member that lost its disk, or to a learner whose machine is gone. An operator removes or replaces that member.
+                // The name belongs to a member that lost its disk, or to a learner whose machine is gone. An operator removes or replaces the lost member.
                 _world.Coverage.Hit("wiped node refused");
                 _replaces = outcome.Result == AdminResult.NameOrAddressTaken ? outcome.Member : NodeId.None;
                 _membership.RemoveLostMember(outcome.Member, isLearner: outcome.Result == AdminResult.ClaimedByAnother);

@@ -11,7 +11,7 @@ internal sealed class MembershipWorkload
 {
     private const int Operators = 2;
 
-    /// <summary>How long a request may still take effect after the operator's timeout, in microseconds. It exceeds the longest frame delay. It also exceeds the
+    /// <summary>How long a request may still take effect after the operator's timeout, in microseconds. The value exceeds both the longest frame delay and the
     /// longest pause that a leader can survive with the request still in its queue.</summary>
     private const long LingerUs = 3_000_000;
 
@@ -47,7 +47,7 @@ internal sealed class MembershipWorkload
     /// <summary>True while a request may still remove or add voters.</summary>
     public bool IsChangingVoters => _world.Events.NowUs < _votersQuietFromUs || _operations.Any(operation => operation.ChangesVoters);
 
-    /// <summary>True while a leader may not have noticed a lost disk. No voters are removed during this time.</summary>
+    /// <summary>True while a leader may not have noticed a lost disk. No voters are removed while this property is true.</summary>
     public bool IsDiskLossRecent => _world.Events.NowUs < _wipedUs + LingerUs;
 
     /// <summary>True if nothing is pending.</summary>
@@ -81,8 +81,8 @@ internal sealed class MembershipWorkload
         joiner.Begin();
     }
 
-    /// <summary>Handles a member that has lost its disk. Removes the member if it is a learner. A voter stays until the next join request replaces
-    /// it.</summary>
+    /// <summary>Handles a member that has lost its disk. Removes the member if it is a learner. A lost voter remains a member until the next join request
+    /// replaces it.</summary>
     public void RemoveLostMember(NodeId member, bool isLearner)
     {
         if (isLearner && _world.DrawRunning(_random) is { } asked)
@@ -127,7 +127,8 @@ internal sealed class MembershipWorkload
         _votersQuietFromUs = operation.ChangesVoters ? _world.Events.NowUs + LingerUs : _votersQuietFromUs;
     }
 
-    // Adds a read replica once the cluster has reached rules version 5. This may never happen, because a learner that is down blocks the upgrade.
+    // Adds a read replica once the cluster has reached rules version 5. The cluster may never reach version 5, because a learner that is down blocks the
+    // upgrade.
     private void ScheduleReadReplica(RandomStream random) => _world.Events.After(random.Between(1, 2_000_000), () =>
     {
         if (_world.IsHealed)
@@ -186,7 +187,7 @@ internal sealed class MembershipWorkload
     /// <summary>Records that a disk is lost or may be lost, so that no voters are removed for a while.</summary>
     public void NoteDiskLoss() => _wipedUs = _world.Events.NowUs;
 
-    // Restarts the machine under its old name. A former initial member first tries to bootstrap again. Then the machine uses --join.
+    // Restarts the machine under its old name. A former initial member first tries to bootstrap again, and only then rejoins with --join.
     private void Return(SimulatedMachine lost)
     {
         if (_world.InitialMembers.FindByName(lost.Name) is not null)

@@ -60,7 +60,7 @@ internal sealed class SimulatedOperator
         return false;
     }
 
-    // Adds a member that is never started. That member must never become a voter.
+    // Adds a member that is never started. The absent member must never become a voter.
     private bool TryAddAbsentMember(SimulatedMachine asked, Configuration members)
     {
         string name = $"nobody-{_random.NextBits():x}";

@@ -27,7 +27,7 @@ internal sealed class ModelKeyspace
 
     public void BeginEntry(long timeMs) => (NowMs, _hasRevision) = (timeMs, false);
 
-    /// <summary>The current entry's revision; the first call creates it.</summary>
+    /// <summary>Returns the revision of the current log entry. The first call for an entry creates a new revision.</summary>
     public long TakeRevision()
     {
         if (!_hasRevision)
@@ -61,7 +61,7 @@ internal sealed class ModelKeyspace
 
     private void Record(KvItem item, KvItem? was)
     {
-        // As in etcd, if a revision changes a key several times, each change reports the item from before that revision as previous.
+        // One revision may change a key several times. As in etcd, the previous item of each change is the item from before the whole revision.
         int earlier = _revisions[^1].Changes.FindIndex(change => change.Item.Key.Span.SequenceEqual(item.Key.Span));
         was = item.Version == 1 ? null : earlier >= 0 ? _revisions[^1].Changes[earlier].Previous : was;
         _revisions[^1].Changes.Add(new WatchedChange(item, was));

@@ -12,8 +12,8 @@ internal readonly record struct ModelResult(KvStatus Status, long Revision, long
 /// <param name="SettledUpTo">For a session, writes with a sequence number up to this value are rejected.</param>
 internal sealed record ModelLease(long Id, long TtlMs, long EndMs, bool IsSingleKey, long SettledUpTo = 0);
 
-/// <summary>A naive store with transactions, leases, sessions, quotas and one lock. It shares only the decoders with the real store. It supports only the
-/// commands that the workload sends, and enforces no other limits, because no run would reach them.</summary>
+/// <summary>A naive store with transactions, leases, sessions, quotas and one lock. The model shares only the decoders with the real store, and supports only
+/// the commands that the workload sends. Quotas are the only limits in the model, because no run would reach the other limits.</summary>
 internal sealed class ModelStore(CoverageCounters coverage)
 {
     /// <summary>The only lock.</summary>
@@ -224,7 +224,7 @@ internal sealed class ModelStore(CoverageCounters coverage)
         bool isOpen = SessionKey.Parse(once.Key) is not { } key || UseSession(key, once.Acknowledged);
         if (isOpen && !_remembered.ContainsKey(once.Key))
         {
-            // A write that a quota refused may be retried with the same key.
+            // If a quota rejects a write, the client may retry with the same idempotency key.
             ModelResult result = Apply(once.Inner);
             if (result.Status == KvStatus.PrefixQuotaReached)
             {

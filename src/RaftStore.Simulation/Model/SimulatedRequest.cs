@@ -24,10 +24,10 @@ internal enum RequestKind
     /// <summary>Changes a setting; involves no key.</summary>
     ChangeSettings,
 
-    /// <summary>A request that <see cref="CoordinationWorkload"/> checks. It touches no key that the other kinds of requests use.</summary>
+    /// <summary>A request that <see cref="CoordinationWorkload"/> checks. Coordination requests use their own keys.</summary>
     Coordinate,
 
-    /// <summary>A request of <see cref="QuotaWorkload"/>. Only the model checks its response.</summary>
+    /// <summary>A request of <see cref="QuotaWorkload"/>. Responses to quota requests are checked only against the model.</summary>
     Quota,
 }
 

@@ -8,7 +8,7 @@ internal sealed class SimulatedLink
     /// <summary>The number of partitions that block this link.</summary>
     public int Partitions { get; set; }
 
-    /// <summary>True while the sender still uses connections that the receiver has closed. All frames sent on them are lost.</summary>
+    /// <summary>True while the sender still uses connections that the receiver has closed. All frames sent on a half-open connection are lost.</summary>
     public bool IsHalfOpen { get; set; }
 
     /// <summary>The capacity of each connection in bytes per second; 0 for no limit.</summary>

@@ -9,7 +9,7 @@ public sealed class SimulatedNetwork
     private const long MinDelayUs = 20;
     private const long MaxSlowUs = 500_000;
 
-    /// <summary>The maximum queueing delay. A frame that would wait longer is refused, as if the queue were full.</summary>
+    /// <summary>The maximum queueing delay. A frame that would wait longer than this delay is refused, as if the queue were full.</summary>
     private const long MaxQueuedUs = 2_000_000;
 
     private readonly EventHeap _events;

@@ -3,14 +3,14 @@ namespace RaftStore.Storage.Files;
 /// <summary>Writes files atomically. A file appears under its final name only when it is complete and durable.</summary>
 internal static class DurableFiles
 {
-    /// <summary>The suffix of unfinished files. Such files are ignored, and the next start removes or overwrites them.</summary>
+    /// <summary>The suffix of unfinished files. Unfinished files are ignored, and the next start removes or overwrites them.</summary>
     internal const string TemporarySuffix = ".tmp";
 
     /// <summary>The path of a file in a directory, in the format that <see cref="IFileSystem"/> uses.</summary>
     internal static string Combine(string directory, string name) => directory.EndsWith('/') ? directory + name : directory + "/" + name;
 
     /// <summary>Creates a directory and its missing parents, and syncs the parent of each created directory. Without these syncs, a power failure could remove
-    /// the directory. The node would then assume that it is new, or that it has no snapshots.</summary>
+    /// the directory. A node whose directory has vanished would assume that it is new, or that it has no snapshots.</summary>
     internal static void CreateDirectory(IFileSystem files, string path)
     {
         string? parent = Path.GetDirectoryName(path);
@@ -64,8 +64,8 @@ internal static class DurableFiles
     }
 
     /// <summary>Reads a whole file.</summary>
-    /// <exception cref="DataDirectoryException">The file is longer than <paramref name="maxLengthBytes"/>, so it cannot be the expected file. No memory is
-    /// allocated in that case.</exception>
+    /// <exception cref="DataDirectoryException">The file is longer than <paramref name="maxLengthBytes"/>, so it cannot be the expected file. The length is
+    /// checked before any memory is allocated.</exception>
     internal static byte[] ReadAll(IFileSystem files, string path, int maxLengthBytes)
     {
         using IFile file = files.Open(path, FileOpenMode.Read);

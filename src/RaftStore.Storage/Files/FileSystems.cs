@@ -11,7 +11,8 @@ public static class FileSystems
     /// <exception cref="FormatException">The variable names an unknown or unsupported file system.</exception>
     public static IFileSystem Default => Select(Environment.GetEnvironmentVariable(EnvironmentVariable), OperatingSystem.IsLinux());
 
-    /// <summary>True if the path leads to a device, a pipe or a socket. It opens nothing. Outside Linux, it only recognizes the paths of devices.</summary>
+    /// <summary>True if the path leads to a device, a pipe or a socket. The path is not opened. On systems other than Linux, this method recognizes only device
+    /// paths.</summary>
     public static bool IsSpecialFile(string path) => OperatingSystem.IsLinux() ? PosixFileSystem.IsSpecialFile(path) : PortableFileSystem.IsDevice(path);
 
     /// <summary>Follows symbolic links to their final target, which may not exist yet. Renaming a file to the returned path leaves the links intact.</summary>

@@ -9,8 +9,8 @@ public enum FileOpenMode
     /// <summary>The file must exist; it can be read and written.</summary>
     ReadWrite,
 
-    /// <summary>The file must not exist. It is created empty, and can be read and written. Only <see cref="IFileSystem.SyncDirectory"/> makes its name
-    /// durable.</summary>
+    /// <summary>The file must not exist. The file is created empty, and can be read and written. Only <see cref="IFileSystem.SyncDirectory"/> makes the new
+    /// file's name durable.</summary>
     CreateNew,
 }
 

@@ -1,7 +1,7 @@
 namespace RaftStore.Storage.Files;
 
-/// <summary>A file system in memory, for tests. <b>Not for production:</b> its files last only as long as this object. It keeps every write, synced or not.
-/// A file holds less than 2 GiB. Thread-safe.</summary>
+/// <summary>A file system in memory, for tests. <b>Not for production:</b> its files last only as long as this object. This file system keeps every write,
+/// synced or not. A file holds less than 2 GiB. Thread-safe.</summary>
 public sealed class MemoryFileSystem : IFileSystem
 {
     private readonly Lock _gate = new();
@@ -144,7 +144,7 @@ public sealed class MemoryFileSystem : IFileSystem
         return Below(parent).Where(key => ParentOf(key) == parent && isWanted(key)).Select(key => key[(parent.Length + 1)..]).ToArray();
     });
 
-    /// <summary>The bytes of a file. Zeros at its end take no memory, so a preallocated log segment costs only what is written to it.</summary>
+    /// <summary>The bytes of a file. Trailing zeros take no memory, so a preallocated log segment costs only what is written to it.</summary>
     private sealed class FileContent
     {
         private byte[] _start = [];

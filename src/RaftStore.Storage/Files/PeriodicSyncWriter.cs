@@ -2,11 +2,11 @@ namespace RaftStore.Storage.Files;
 
 /// <summary>Writes a file of any size sequentially, and syncs it periodically. A single sync at the end could keep a slow disk busy for minutes, and the log's
 /// own syncs would wait behind it.</summary>
-/// <param name="file">The file. This object takes ownership of it.</param>
+/// <param name="file">The file to write. The writer takes ownership of the file.</param>
 internal sealed class PeriodicSyncWriter(IFile file) : IDisposable
 {
-    /// <summary>Maximum unsynced bytes. A disk that writes 100 MiB/s syncs this much in 20 ms. Syncing more often would halve the throughput of a spinning
-    /// disk.</summary>
+    /// <summary>Maximum unsynced bytes. A disk that writes 100 MiB/s syncs this many bytes in 20 ms. Syncing more often would halve the throughput of a
+    /// spinning disk.</summary>
     internal const int MaxUnsyncedBytes = 2 << 20;
 
     private long _syncedBytes;
@@ -31,8 +31,8 @@ internal sealed class PeriodicSyncWriter(IFile file) : IDisposable
         }
     }
 
-    /// <summary>Rewrites the existing bytes after the current position. An earlier process wrote them, and their pages may be marked clean without being on the
-    /// disk.</summary>
+    /// <summary>Rewrites the existing bytes after the current position. Pages written by an earlier process may be marked clean even though they never reached
+    /// the disk.</summary>
     /// <param name="leftBytes">The end offset of the existing bytes.</param>
     internal void RewriteExisting(long leftBytes)
     {

@@ -2,11 +2,11 @@ using Microsoft.Win32.SafeHandles;
 
 namespace RaftStore.Storage.Files;
 
-/// <summary>Accesses the local disk through the base class library, for development on macOS and Windows. <b>Not for production.</b> It has only been run on
-/// Linux.</summary>
-/// <remarks> It writes the same bytes as <see cref="PosixFileSystem"/>, and the data survives a crash of the process. But it has these limitations:
+/// <summary>Accesses the local disk through the base class library, for development on macOS and Windows. <b>Not for production.</b> This class has only been
+/// run on Linux.</summary>
+/// <remarks> This class writes the same bytes as <see cref="PosixFileSystem"/>, and the data survives a crash of the process. The limitations are:
 /// <list type="bullet">
-/// <item>It cannot sync a directory. A power failure may undo the creation, rename or removal of a file, and so lose acknowledged writes or a vote.</item>
+/// <item>Directories cannot be synced. A power failure may undo the creation, rename or removal of a file, and so lose acknowledged writes or a vote.</item>
 /// <item>On Unix, the library's flush returns normally when <c>fsync</c> fails. A node may acknowledge a write that never reached the disk.</item>
 /// <item>On Windows, a rename may not be atomic, and it fails if its target is open. Files inherit the permissions of their directory.</item>
 /// <item><see cref="TryLock"/> has no effect on Unix if <c>DOTNET_SYSTEM_IO_DISABLEFILELOCKING</c> is set.</item> </list> </remarks>

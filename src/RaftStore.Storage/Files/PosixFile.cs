@@ -95,7 +95,7 @@ internal sealed class PosixFile : IFile
         }
     }
 
-    /// <summary>Takes the lock. The system releases it when this descriptor is closed or the process ends.</summary>
+    /// <summary>Takes the lock. The operating system releases the lock when this descriptor is closed or the process ends.</summary>
     internal bool TryLock(out int errno)
     {
         bool locked = Libc.FLock(Descriptor, Libc.LockExclusive | Libc.LockNonBlocking) == 0;

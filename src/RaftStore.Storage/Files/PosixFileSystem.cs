@@ -2,14 +2,14 @@ using System.Runtime.InteropServices;
 
 namespace RaftStore.Storage.Files;
 
-/// <summary>The file system for Linux. It makes system calls directly, because the base class library ignores fsync errors and cannot sync a
+/// <summary>The file system for Linux. This class makes system calls directly, because the base class library ignores fsync errors and cannot sync a
 /// directory.</summary>
 public sealed class PosixFileSystem : IFileSystem
 {
     private const uint FileMode = 0x180;      // 0600
     private const uint DirectoryMode = 0x1C0; // 0700
 
-    /// <summary>The maximum number of symbolic links to follow. The kernel has the same limit.</summary>
+    /// <summary>The maximum number of symbolic links to follow. Linux has the same limit on symbolic links.</summary>
     private const int MaxLinks = 40;
 
     /// <summary>Checks that this is Linux.</summary>

@@ -4,7 +4,7 @@ namespace RaftStore.Storage.Files;
 public abstract class StorageException : Exception
 {
     /// <summary>Creates the exception for a file and an offset.</summary>
-    /// <param name="offsetBytes">-1 if the error applies to the whole file or directory.</param>
+    /// <param name="offsetBytes">The offset of the error, or -1 if the error applies to the whole file or directory.</param>
     protected StorageException(string path, long offsetBytes, string message, Exception? inner = null)
         : base(message, inner)
     {
@@ -43,7 +43,7 @@ public sealed class StorageIoException : StorageException
 }
 
 /// <summary>The data directory cannot be used: it is damaged, belongs to another node or cluster, has a newer format, or is in use (exit code 3).
-/// Nothing in it was changed.</summary>
+/// Nothing in the data directory was changed.</summary>
 public sealed class DataDirectoryException : StorageException
 {
     /// <summary>Creates the exception from a file, an offset and a reason.</summary>
@@ -64,10 +64,10 @@ public sealed class DataDirectoryException : StorageException
     /// <summary>The message without the path and the offset.</summary>
     public string Reason { get; }
 
-    /// <summary>What is wrong, without advice for an operator. Use this for files outside a data directory, such as backups.</summary>
+    /// <summary>What is wrong, without advice for an operator. Use this text for files outside a data directory, such as backups.</summary>
     public string Finding { get; }
 
-    /// <summary>The file, the offset and the problem, without advice about startup. Use this for errors on a running node.</summary>
+    /// <summary>The file, the offset and the problem, without advice about startup. Use this text for errors on a running node.</summary>
     public string Diagnosis => OffsetBytes < 0 ? $"{Path}: {Finding}" : $"{Path}, offset {OffsetBytes}: {Finding}";
 }
 

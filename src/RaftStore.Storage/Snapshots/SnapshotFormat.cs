@@ -152,7 +152,7 @@ internal static class SnapshotFormat
     }
 
     /// <summary>Reads the trailer from the end of a file, and validates the trailer and the lengths in it.</summary>
-    /// <param name="hash">Receives the checksum of everything before the trailer.</param>
+    /// <param name="hash">A buffer that receives the SHA-256 hash stored in the trailer.</param>
     /// <exception cref="DataDirectoryException">The trailer is damaged, or does not match the file's length.</exception>
     internal static (long BlockCount, long ContentBytes) ReadTrailer(IReadableFile file, long end, string path, long headerEnd, Span<byte> hash)
     {

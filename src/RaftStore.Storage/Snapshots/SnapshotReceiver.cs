@@ -3,8 +3,8 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Snapshots;
 
-/// <summary>Appends the chunks of another node's snapshot to a temporary file, in order. Chunks may arrive twice or from several leaders. That is safe, because
-/// the whole file's checksum is verified at the end.</summary>
+/// <summary>Appends the chunks of another node's snapshot to a temporary file, in order. Chunks may arrive twice or from several leaders. Mixing chunks from
+/// several leaders is safe, because the whole file's checksum is verified at the end.</summary>
 internal sealed class SnapshotReceiver : IDisposable
 {
     internal const string Name = "received" + DurableFiles.TemporarySuffix;
@@ -22,8 +22,8 @@ internal sealed class SnapshotReceiver : IDisposable
     /// <summary>The snapshot being received.</summary>
     internal SnapshotMetadata Metadata { get; }
 
-    /// <summary>How many bytes of the file have been received without a gap. Bytes received before a restart count only once they are rewritten. Each new chunk
-    /// triggers the rewrite of some of them.</summary>
+    /// <summary>How many bytes of the file have been received without a gap. Bytes received before a restart are not counted until they have been rewritten to
+    /// disk. Each new chunk triggers the rewrite of some of the old bytes.</summary>
     internal long HeldBytes => _file.WrittenBytes;
 
     /// <summary>Continues with the existing file if it begins with <paramref name="header"/>; otherwise starts a new one.</summary>

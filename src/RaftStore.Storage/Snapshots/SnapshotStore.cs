@@ -28,7 +28,7 @@ public sealed class SnapshotStore
 
     /// <summary>Opens or creates the directory, and removes unfinished files. A partly received snapshot is kept, so that its transfer can resume. Each
     /// snapshot's header and trailer are checked now; its content is checked when it is read.</summary>
-    /// <exception cref="DataDirectoryException">A file with a snapshot's name is not a snapshot of this cluster.</exception>
+    /// <exception cref="DataDirectoryException">A file is named like a snapshot, but is not a valid snapshot of this cluster.</exception>
     public static SnapshotStore Open(IFileSystem files, string directory, ClusterId cluster)
     {
         if (!files.DirectoryExists(directory))
@@ -39,13 +39,13 @@ public sealed class SnapshotStore
         SnapshotStore store = OpenReadOnly(files, directory, cluster);
         DurableFiles.DeleteTemporaries(files, directory, kept: SnapshotReceiver.Name);
 
-        // If a process was killed right after the rename, the snapshot's name may not be durable. It must be durable before the log is purged.
+        // If a process was killed right after the rename, the snapshot's name may not be durable. The snapshot's name must be durable before the log is purged.
         files.SyncDirectory(directory);
         return store;
     }
 
     /// <summary>Opens an existing directory for reading only: nothing in it is removed or synced.</summary>
-    /// <exception cref="DataDirectoryException">A file with a snapshot's name is not a snapshot of this cluster.</exception>
+    /// <exception cref="DataDirectoryException">A file is named like a snapshot, but is not a valid snapshot of this cluster.</exception>
     public static SnapshotStore OpenReadOnly(IFileSystem files, string directory, ClusterId cluster)
     {
         SnapshotStore store = new(files, directory, cluster);
@@ -94,8 +94,8 @@ public sealed class SnapshotStore
         return new SnapshotFileReader(file, path, _cluster, () => _reading.Remove(snapshot.FileName));
     }
 
-    /// <summary>Marks a snapshot as damaged. It is no longer sent, and the next snapshot replaces it. The file is kept until it is replaced, because the log no
-    /// longer has the entries that the snapshot covers.</summary>
+    /// <summary>Marks a snapshot as damaged. A damaged snapshot is no longer sent, and the next snapshot replaces it. The file is kept until it is replaced,
+    /// because the log no longer has the entries that the snapshot covers.</summary>
     public void MarkDamaged(SnapshotFile snapshot)
     {
         _damaged.Add(snapshot.FileName);

@@ -5,7 +5,7 @@ namespace RaftStore.Storage.Wal;
 /// <summary>How far the log is known to be durable.</summary>
 /// <param name="Position">Everything before this position was synced.</param>
 /// <param name="Chain">The checksum of the last record before the position, or of the segment's header if there is no such record.</param>
-/// <param name="LastIndex">The last log entry before that position.</param>
+/// <param name="LastIndex">The index of the last log entry before <paramref name="Position"/>.</param>
 /// <param name="Epoch">How many times the log has been opened, including this time.</param>
 internal readonly record struct DurableLogEnd(LogPosition Position, uint Chain, long LastIndex, uint Epoch);
 
@@ -45,7 +45,7 @@ internal sealed class DurableLogEndFile : IDisposable
     /// <summary>The last written value.</summary>
     internal DurableLogEnd Value { get; private set; }
 
-    /// <summary>Creates the file with <see cref="Beginning"/> in it.</summary>
+    /// <summary>Creates the file, with the durable end of an empty log (<see cref="Beginning"/>).</summary>
     internal static void Create(IFileSystem files, string directory, ClusterId cluster)
     {
         Span<byte> payload = stackalloc byte[TwoSlotFile.PayloadBytes];
@@ -54,8 +54,8 @@ internal sealed class DurableLogEndFile : IDisposable
     }
 
     /// <summary>Opens the file.</summary>
-    /// <exception cref="DataDirectoryException">The file holds an invalid value, or both slots are damaged. A crash cannot cause either problem. Each slot has
-    /// its own sector, the slots are written alternately, and both were durable before the first segment was started.</exception>
+    /// <exception cref="DataDirectoryException">The file holds an invalid value, or both slots are damaged. A crash cannot invalidate the file or damage both
+    /// slots. The slots are in separate sectors and are written alternately. Both slots were durable before the first segment was started.</exception>
     internal static DurableLogEndFile Open(IFileSystem files, string directory, ClusterId cluster)
     {
         Span<byte> payload = stackalloc byte[TwoSlotFile.PayloadBytes];
@@ -86,10 +86,10 @@ internal sealed class DurableLogEndFile : IDisposable
         Value = end;
     }
 
-    /// <summary>Makes the last written end durable.</summary>
+    /// <summary>Syncs the value that was last written to this file.</summary>
     internal void DataSync() => _slots.DataSync();
 
-    /// <summary>Writes the end durably to both slots. This runs at every startup, to repair a corrupt slot.</summary>
+    /// <summary>Writes the durable end to both slots, and syncs them. Every startup calls this method, to repair a corrupt slot.</summary>
     internal void WriteBothDurably(DurableLogEnd end)
     {
         Span<byte> payload = stackalloc byte[TwoSlotFile.PayloadBytes];

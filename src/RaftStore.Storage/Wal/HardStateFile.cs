@@ -53,11 +53,11 @@ internal sealed class HardStateFile : IDisposable
     }
 
     /// <summary>Rewrites and syncs both copies, even if they already match. The previous process may have died before syncing a copy, or the sync may have
-    /// failed. In both cases, the copy may exist only in the page cache.</summary>
+    /// failed. A copy that looks intact may therefore exist only in the page cache.</summary>
     internal void Repair() => Write(Value);
 
     /// <summary>Makes a value durable.</summary>
-    /// <exception cref="StorageIoException">It is unknown whether the old or the new value is durable.</exception>
+    /// <exception cref="StorageIoException">The write failed, and the disk may hold either the old or the new value.</exception>
     internal void Write(HardState value)
     {
         Span<byte> payload = stackalloc byte[TwoSlotFile.PayloadBytes];

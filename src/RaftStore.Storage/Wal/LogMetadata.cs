@@ -78,7 +78,8 @@ internal sealed class LogMetadata
         Last = last;
         _totalBytes += recordBytes;
 
-        // The bytes of the truncated entries are still on disk. Count them as part of the new last entry, so that purging that entry also subtracts them.
+        // The bytes of the truncated entries are still on disk. Attribute the truncated bytes to the new last entry, so that they are subtracted when that
+        // entry is purged.
         while (_marks.Count > 0 && _marks[^1].LastIndex >= last.Index)
         {
             _marks.RemoveAt(_marks.Count - 1);
@@ -108,8 +109,8 @@ internal sealed class LogMetadata
         CoveredIndex = Math.Max(CoveredIndex, index);
     }
 
-    /// <summary>Returns the index to purge up to, so that at most the given number of bytes remain. The index is rounded up to the next sampled index (a
-    /// mark).</summary>
+    /// <summary>Returns the index to purge up to, so that at most the given number of bytes remain. Byte totals are known only at marks, so the result is
+    /// rounded up to the next mark.</summary>
     internal long IndexBefore(long bytes)
     {
         if (_totalBytes - _purgedTotalBytes <= bytes)

@@ -9,7 +9,7 @@ namespace RaftStore.Storage.Wal;
 public sealed record LogSlice(EntryId Before, IReadOnlyList<EntryBatch> Batches);
 
 /// <summary>Reads committed entries from the segments of an open log, while the log's own thread writes and purges them. Not thread-safe.</summary>
-/// <remarks>The reader takes no lock. A segment may be purged and reused during a read. The reader then sees bytes that do not continue the log. The
+/// <remarks>The reader takes no lock. If a segment is purged and reused during a read, the reader sees bytes that do not continue the log. The
 /// <see cref="SegmentMap"/> is replaced before a segment is recycled, so the reader can distinguish a purge from corruption.</remarks>
 public sealed class LogReader
 {
@@ -45,7 +45,7 @@ public sealed class LogReader
     public EntryId Base => _map.Base;
 
     /// <summary>Reads consecutive batches from the log.</summary>
-    /// <param name="notAfter">Reading starts after the last entry whose index and term are both at most those of this id.</param>
+    /// <param name="notAfter">An upper bound on both index and term. Reading starts after the last entry within this bound.</param>
     /// <param name="upTo">Reading stops at the batch that contains this index. The index must be committed, and durable on this node.</param>
     /// <param name="maxBytes">Stop before the result exceeds this many bytes; a single larger batch is returned alone.</param>
     /// <returns>Null if the requested entries were purged.</returns>
@@ -172,7 +172,7 @@ public sealed class LogReader
             return true;
         }
 
-        // The segment's header is used to verify that the previous segment was read to its end.
+        // Starts reading a segment, and checks against its header that the previous segment was read to the end.
         private void Begin(SegmentReader reader)
         {
             if (!SegmentHeader.TryDecode(reader.Peek(0, SegmentHeader.Bytes), out SegmentHeader header, out uint crc, out _)

@@ -60,7 +60,7 @@ internal sealed class LogReplay
             return $"a record truncates the log after entry {last}, although entry {Delivered} was committed";
         }
 
-        // A truncation must end at a batch boundary. The check is skipped if the new last entry was purged.
+        // A truncation must end at a batch boundary. The boundary cannot be checked if the new last entry was purged.
         int keep = _entries.FindLastIndex(entry => entry.Last.Index <= last.Index) + 1;
         EntryId kept = keep > 0 ? _entries[keep - 1].Last : Delivered.Index > Extent.Base.Index ? Delivered : Extent.Base;
         if (last.Index >= Extent.Base.Index && kept != last)
@@ -73,7 +73,7 @@ internal sealed class LogReplay
         return null;
     }
 
-    /// <summary>Empties the log, which continues after <paramref name="last"/>.</summary>
+    /// <summary>Empties the log, so that the next entry follows <paramref name="last"/>.</summary>
     /// <returns>The error, or null.</returns>
     internal string? Reset(EntryId last)
     {
@@ -96,8 +96,8 @@ internal sealed class LogReplay
 
     /// <summary>Delivers the batches up to an index, in order, and drops them from memory.</summary>
     /// <param name="commitIndex">Entries up to this index can no longer be truncated.</param>
-    /// <param name="snapshot">Batches that the snapshot covers are dropped without delivery. Later batches are held back until the log is known to continue
-    /// from the snapshot.</param>
+    /// <param name="snapshot">Batches that the snapshot covers are dropped without delivery. Batches after the snapshot are delivered only once the log is
+    /// known to match the snapshot's last entry.</param>
     /// <param name="take">Receives a batch.</param>
     internal void Deliver(long commitIndex, EntryId snapshot, Action<EntryBatch> take)
     {
@@ -122,8 +122,8 @@ internal sealed class LogReplay
         _entries.RemoveRange(0, count);
     }
 
-    /// <summary>Checks whether the log continues from the snapshot. A log without the snapshot's last entry is discarded. That happens if the process died
-    /// after renaming the snapshot but before writing the reset record.</summary>
+    /// <summary>Checks whether the log continues from the snapshot. A log without the snapshot's last entry is discarded. The log can lack that entry if the
+    /// process died after renaming the snapshot but before writing the reset record.</summary>
     /// <param name="error">Why the log and the snapshot are inconsistent, or null.</param>
     internal bool ContinuesFrom(EntryId snapshot, out string? error)
     {

@@ -5,10 +5,10 @@ namespace RaftStore.Storage.Wal;
 /// <summary>The result of reading the segments at startup.</summary>
 internal sealed class ScannedLog
 {
-    /// <summary>The segments in use, oldest first, without a gap. Writing continues in the last one.</summary>
+    /// <summary>The segments in use, oldest first, without a gap. New records are appended to the last segment.</summary>
     internal List<LogSegment> Segments { get; } = [];
 
-    /// <summary>The unused files after the last segment. They will be used as the next segments.</summary>
+    /// <summary>The unused files after the last segment. These spare files will become the next segments.</summary>
     internal List<long> Spares { get; } = [];
 
     /// <summary>Files before the first segment: left over from a purge that a crash interrupted.</summary>
@@ -16,8 +16,8 @@ internal sealed class ScannedLog
 
     internal required LogReplay Replay { get; init; }
 
-    /// <summary>The segment to name in the error if the start of the log is missing. Normally this is the oldest segment in use. If a leftover file directly
-    /// precedes that segment, the file is named instead: it may be the missing segment, with a damaged header.</summary>
+    /// <summary>The segment that the error names if the start of the log is missing: normally the oldest segment in use. A leftover file directly before the
+    /// oldest segment is named instead, because that file may be the missing segment with a damaged header.</summary>
     internal long GapSequence
     {
         get
@@ -45,14 +45,14 @@ internal sealed class ScannedLog
     /// <summary>Any evidence that the first spare file was once part of the log.</summary>
     internal (long Sequence, TailScanResult Evidence) Spare { get; set; }
 
-    /// <summary>The inputs of the scan: the durable end and the node's term.</summary>
+    /// <summary>The durable end and the node's term that the scan used.</summary>
     internal required (DurableLogEnd Durable, long MaxTerm) ReadBy { get; set; }
 }
 
-/// <summary>The result of an earlier scan of the same log. With this result, the next scan reads only the new records.</summary>
-/// <param name="Log">The earlier scan's result. The next scan modifies this object, so discard it if that scan fails.</param>
-/// <param name="IsUnchanged">Given a path and a length n, returns true if the file's first n bytes have not changed since the earlier scan. If the file had
-/// fewer than n bytes, returns true only if the whole file is unchanged.</param>
+/// <summary>The result of an earlier scan of the same log. Reusing the result lets the next scan read only the new records.</summary>
+/// <param name="Log">The earlier scan's result. The next scan modifies the result in place, so discard the result if that scan fails.</param>
+/// <param name="IsUnchanged">Given a path and a length n, returns true if the file's first n bytes have not changed since the earlier scan. A file that was
+/// shorter than n bytes counts as changed if it has grown.</param>
 internal readonly record struct CachedLogScan(ScannedLog Log, Func<string, long, bool> IsUnchanged);
 
 /// <summary>Reads the segments at startup. The scanner follows the chain of records from the oldest segment. Where the chain stops,
@@ -88,7 +88,7 @@ internal sealed class LogScanner
     /// <param name="maxTerm">The node's term.</param>
     /// <param name="markStepBytes">For <see cref="LogMetadata"/>.</param>
     /// <param name="earlier">An earlier scan with the same arguments, to continue from if possible.</param>
-    /// <param name="replayBuffer">Delivers committed entries while reading; null to keep every wanted batch.</param>
+    /// <param name="replayBuffer">Delivers committed entries during the scan. If null, all batches after <paramref name="wantedAfter"/> stay in memory.</param>
     /// <exception cref="DataDirectoryException">Durable data is damaged or missing.</exception>
     internal static ScannedLog Scan(
         IFileSystem files, string directory, ClusterId cluster, DurableLogEnd durable, long wantedAfter, long maxTerm, long markStepBytes,
@@ -308,7 +308,7 @@ internal sealed class LogScanner
     /// <summary>Decides why the chain of records stopped at <see cref="ScannedLog.End"/>: a clean end, a torn write or corruption.</summary>
     private void EndSegment(ScannedLog log, SegmentReader reader, RecordScanResult found, SegmentHeader? next)
     {
-        // A segment with a successor was synced completely, so any trailing bytes are left over from before the file was recycled.
+        // Every segment but the last was synced completely. Any bytes after the records of a synced segment are left over from the file's previous use.
         TailScanResult evidence = next is null ? TailScanResult.Collect(reader, log.End.OffsetBytes, reader.LengthBytes, _durable.Epoch) : default;
         LogPosition proven = next?.ProvenDurable ?? Later(_durable.Position, evidence.ProvenDurable);
         switch (WalRecoveryTable.Decide(found, log.End < proven))
@@ -355,7 +355,7 @@ internal sealed class LogScanner
         }
     }
 
-    /// <summary>Checks whether the first spare file was ever in use. If so, the file is really a segment with a corrupt header.</summary>
+    /// <summary>Checks whether the first spare file was ever in use. A spare that was in use is really a segment with a corrupt header.</summary>
     private void CheckSpares(ScannedLog log, CachedLogScan? earlier)
     {
         if (log.Spares.Count == 0)

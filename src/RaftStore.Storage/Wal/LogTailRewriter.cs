@@ -3,15 +3,15 @@ using RaftStore.Storage.Files;
 namespace RaftStore.Storage.Wal;
 
 /// <summary>Rewrites and syncs the log's last segment if that segment has bytes beyond the recorded durable end.</summary>
-/// <remarks>A sync alone is not enough. After a failed sync, Linux keeps the unwritten pages in its cache but marks them clean. The next sync skips those pages
-/// and succeeds, so a power failure would lose the data. Only pages that are written again reach the disk.</remarks>
+/// <remarks>Syncing the segment without rewriting it is not enough. After a failed sync, Linux keeps the unwritten pages in its cache but marks them clean. The
+/// next sync skips those pages and succeeds, so a power failure would lose the data. Only pages that are written again reach the disk.</remarks>
 internal static class LogTailRewriter
 {
     /// <summary>How much is read and written at a time.</summary>
     private const int PieceBytes = 1 << 20;
 
     /// <summary>Makes the log durable up to its end.</summary>
-    /// <param name="noted">The recorded durable end. Everything before it was synced.</param>
+    /// <param name="noted">The recorded durable end. Everything before this position was synced.</param>
     /// <param name="end">The end of the log, as found by the scan.</param>
     /// <param name="endChain">The checksum of the last record before the end of the log.</param>
     /// <exception cref="StorageIoException">The log may not be durable, and must not be used.</exception>

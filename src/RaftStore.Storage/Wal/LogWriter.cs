@@ -16,7 +16,7 @@ public readonly record struct LogCompletion(PersistToken Token, long ReservedByt
 public sealed class LogWriter
 {
     /// <summary>Maximum queued bytes. A leader refuses writes once 128 MiB are waiting to be written, and a follower's unacknowledged entries are bounded by
-    /// the leader's in-flight window. The queue therefore stays far below this limit unless there is a bug.</summary>
+    /// the leader's in-flight window. Only a bug can bring the queue near this maximum.</summary>
     private const long MaxQueuedBytes = 1L << 30;
 
     /// <summary>The delay before retrying to create a spare segment on a full disk, in microseconds. Each attempt briefly uses up the remaining free space, so
@@ -90,13 +90,13 @@ public sealed class LogWriter
     /// <summary>The size of a segment. The log grows by this many bytes at a time.</summary>
     public int SegmentBytes => _log.SegmentBytes;
 
-    /// <summary><see cref="LogCompletion.ReservedBytes"/> of the last completion; initially, the value when the log was opened.</summary>
+    /// <summary>The latest value of <see cref="LogCompletion.ReservedBytes"/>, first set when the log is opened.</summary>
     public long ReservedBytes => Volatile.Read(ref _reservedBytes);
 
-    /// <summary><see cref="LogCompletion.IsPreallocating"/> of the last completion; initially, the value when the log was opened.</summary>
+    /// <summary>The latest value of <see cref="LogCompletion.IsPreallocating"/>, first set when the log is opened.</summary>
     public bool IsPreallocating => Volatile.Read(ref _isPreallocating);
 
-    /// <summary><see cref="LogCompletion.LogBytes"/> of the last completion; initially, the value when the log was opened.</summary>
+    /// <summary>The latest value of <see cref="LogCompletion.LogBytes"/>, first set when the log is opened.</summary>
     public long LogBytes => Volatile.Read(ref _logBytes);
 
     /// <summary>Free bytes on the log's disk. The call does no disk I/O.</summary>
@@ -304,7 +304,7 @@ public sealed class LogWriter
 
         if (!_log.PrepareSpare(Volatile.Read(ref _minFreeBytes)))
         {
-            // The disk is full: release the entries retained for followers. Those followers will get a snapshot instead.
+            // The disk is full: release the entries retained for followers. Lagging followers will get a snapshot instead.
             _log.ReleaseSpace();
             _isDiskFull = _log.WantsSpare;
             _spareNotBefore = now + (_isDiskFull ? SpareRetryMicroseconds : 0);

@@ -6,10 +6,10 @@ internal enum RecordKind : byte
     /// <summary>The body is a sealed batch, stored unchanged.</summary>
     Batch = 1,
 
-    /// <summary>Truncates entries that conflict with the leader's. The body is the id of the last remaining entry.</summary>
+    /// <summary>Truncates entries that conflict with the leader's. The record's body is the id of the last entry that is kept.</summary>
     Truncate = 2,
 
-    /// <summary>The log is empty and continues after the last entry of a snapshot. The body is that entry's id.</summary>
+    /// <summary>The log is empty and continues after the last entry of a snapshot. The record's body is the id of the snapshot's last entry.</summary>
     Reset = 3,
 }
 
@@ -71,7 +71,7 @@ internal readonly record struct RecordHeader(
     internal static uint ClaimedEpoch(ReadOnlySpan<byte> source) => BinaryPrimitives.ReadUInt32LittleEndian(source[28..]);
 
     /// <summary>Reads a header from any position.</summary>
-    /// <returns>False if its checksum does not match.</returns>
+    /// <returns>False if the header's checksum does not match.</returns>
     internal static bool TryDecode(ReadOnlySpan<byte> source, out RecordHeader header, out uint crc)
     {
         crc = BinaryPrimitives.ReadUInt32LittleEndian(source);

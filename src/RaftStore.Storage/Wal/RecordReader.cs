@@ -22,7 +22,7 @@ internal static class RecordReader
     /// <param name="minEpoch">The epoch of the previous record.</param>
     /// <param name="maxEpoch">The epoch of the last process that wrote to the log.</param>
     /// <param name="wantedAfter">Batches that end at or before this index are checked like all others, but not kept.</param>
-    /// <param name="record">Set only if an intact record was found.</param>
+    /// <param name="record">Receives the record, if an intact record was found.</param>
     internal static RecordScanResult Read(SegmentReader reader, LogPosition position, uint chain, uint minEpoch, uint maxEpoch, long wantedAfter,
         out ScannedRecord record)
     {

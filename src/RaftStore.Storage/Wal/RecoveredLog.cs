@@ -6,7 +6,7 @@ namespace RaftStore.Storage.Wal;
 /// 0).</param>
 /// <param name="Batches">Every durable batch after <paramref name="Base"/>, contiguous.</param>
 /// <param name="CommitIndex">The highest commit index recorded in the log, limited to the last entry.</param>
-/// <param name="TornBytes">The size of the torn write that was dropped from the end of the log. That write was never acknowledged.</param>
+/// <param name="TornBytes">The size of the torn write that was dropped from the end of the log. A torn write was never acknowledged.</param>
 public sealed record RecoveredLog(HardState HardState, EntryId Base, IReadOnlyList<EntryBatch> Batches, long CommitIndex, long TornBytes)
 {
     /// <summary>Builds the result, with the batches after the snapshot that were not delivered.</summary>

@@ -1,10 +1,10 @@
 namespace RaftStore.Storage.Wal;
 
 /// <summary>Delivers committed entries incrementally while the log is read. Only entries that may still be truncated stay in memory.</summary>
-/// <remarks> Every record's header contains the commit index at the time of its persist request. The entries up to that index were written before the record,
-/// or by the same request. No later record truncates them: a committed entry is never truncated, and a snapshot replaces the log only if the snapshot has a
-/// higher index. So every entry in the log up to the highest commit index seen so far is committed. If a crash interrupted a request, the log may end before
-/// that commit index. This is safe, because the leader later sends the same committed entries again. </remarks>
+/// <remarks> Every record's header contains the commit index at the time of its persist request. The entries up to a record's commit index were written before
+/// the record, or by the same request. A committed entry is never truncated, and a snapshot replaces the log only if the snapshot has a higher index. Every
+/// entry in the log is therefore committed if its index is at most the highest commit index seen so far. If a crash interrupted a request, the log may end
+/// before the recorded commit index. The missing entries do no harm, because the leader later sends the same committed entries again. </remarks>
 /// <param name="snapshot">The last entry of the snapshot that the log continues from.</param>
 /// <param name="sink">Receives the entries.</param>
 /// <param name="pieceBytes">How many bytes of records to read before delivering again. Each delivery shifts the list of remaining batches, so deliveries must

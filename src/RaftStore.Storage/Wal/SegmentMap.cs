@@ -11,7 +11,7 @@ namespace RaftStore.Storage.Wal;
 internal sealed record SegmentMap(EntryId Base, ImmutableArray<(long FirstIndex, long Term)> Terms, ImmutableArray<(long Sequence, long BeforeIndex)> Segments,
     uint Epoch)
 {
-    /// <summary>The last entry whose index and term do not exceed those of <c>bound</c>; null if that entry was purged.</summary>
+    /// <summary>The last entry that has neither a higher index nor a higher term than <c>bound</c>; null if that entry was purged.</summary>
     internal EntryId? LastNotAfter(EntryId bound)
     {
         long end = bound.Index;

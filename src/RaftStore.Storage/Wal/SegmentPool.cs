@@ -148,8 +148,8 @@ internal sealed class SegmentPool
         }
     }
 
-    /// <summary>Recycles a segment whose entries are no longer needed. It becomes a spare, or is removed if there are enough spares. The caller must sync the
-    /// directory before it uses a spare.</summary>
+    /// <summary>Recycles a segment whose entries are no longer needed. The segment becomes a spare, or is removed if there are enough spares. The caller must
+    /// sync the directory before it uses a spare.</summary>
     internal void Recycle(LogSegment segment) => Keep(segment.Sequence, segment.FileBytes);
 
     /// <summary>Closes all open files.</summary>

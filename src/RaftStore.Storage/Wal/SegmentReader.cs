@@ -3,7 +3,7 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;
 
-/// <summary>Reads a segment sequentially through a buffer (the window) at startup. It never changes the file.</summary>
+/// <summary>Reads a segment sequentially through a buffer (the window) at startup. The reader never changes the file.</summary>
 internal sealed class SegmentReader : IDisposable
 {
     private const int WindowBytes = 256 << 10;
@@ -34,7 +34,8 @@ internal sealed class SegmentReader : IDisposable
 
     internal long LengthBytes { get; }
 
-    /// <summary>The next <paramref name="count"/> bytes, at most one window; fewer at the end of the file. Valid until the next call.</summary>
+    /// <summary>Returns <paramref name="count"/> bytes, or fewer at the end of the file. The result is limited to the window's size, and is valid until the
+    /// next call.</summary>
     internal ReadOnlySpan<byte> Peek(long offsetBytes, int count)
     {
         if (offsetBytes < _windowStart || offsetBytes + count > _windowStart + _windowCount)
@@ -47,7 +48,7 @@ internal sealed class SegmentReader : IDisposable
         return _window.AsSpan(start, Math.Clamp(_windowCount - start, 0, count));
     }
 
-    /// <summary>The next <paramref name="count"/> bytes, even if they are more than a window; fewer at the end of the file. Valid until the next
+    /// <summary>Returns <paramref name="count"/> bytes, or fewer at the end of the file. The result may be larger than the window, and is valid until the next
     /// call.</summary>
     internal ReadOnlySpan<byte> PeekAll(long offsetBytes, int count)
     {

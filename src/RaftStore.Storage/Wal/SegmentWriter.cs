@@ -106,8 +106,8 @@ internal sealed class SegmentWriter
         _file = null;
     }
 
-    /// <summary>Writes the buffer. The first write to a page fills the rest of that page with zeros. Otherwise the kernel would have to read an uncached page
-    /// from the disk first, and the commit would wait for that read.</summary>
+    /// <summary>Writes the buffer. The first write to a page fills the rest of that page with zeros. A partial write to an uncached page would make the kernel
+    /// read the page from the disk first, and the commit would wait for that read.</summary>
     private void Flush()
     {
         long end = _bufferStart + _count;

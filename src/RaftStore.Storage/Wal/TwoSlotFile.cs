@@ -23,10 +23,10 @@ internal sealed class TwoSlotFile : IDisposable
     internal const int PayloadBytes = 32;
     internal const int SlotCount = 2;
 
-    /// <summary>Each slot has its own 4 KiB block. No sector is larger, so a failed write cannot damage both slots.</summary>
+    /// <summary>Each slot has its own 4 KiB block. No disk sector is larger than 4 KiB, so a failed write cannot damage both slots.</summary>
     internal const int SlotStrideBytes = 4096;
 
-    /// <summary>The maximum sequence number or count. It cannot be reached within a century, and is far below the point of overflow.</summary>
+    /// <summary>The maximum sequence number or count. The maximum cannot be reached within a century, and is far from overflowing.</summary>
     internal const long MaxCount = 1L << 62;
 
     private const ushort Format = 1;

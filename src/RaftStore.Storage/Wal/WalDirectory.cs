@@ -3,8 +3,8 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;
 
-/// <summary>The files in the log's directory: <c>hardstate</c>, <c>durable</c>, and segments named with sixteen hexadecimal digits. They are created in a fixed
-/// order, so startup can distinguish an uninitialized log from a log with a missing file.</summary>
+/// <summary>The files in the log's directory: <c>hardstate</c>, <c>durable</c>, and segments named with sixteen hexadecimal digits. The files are created in a
+/// fixed order, so startup can distinguish an uninitialized log from a log with a missing file.</summary>
 internal static class WalDirectory
 {
     /// <summary>The advice that error messages give the operator when the log cannot be trusted.</summary>
@@ -35,7 +35,7 @@ internal static class WalDirectory
         return sequences;
     }
 
-    /// <summary>True if a log was initialized in this directory. In that case, a missing file means data loss.</summary>
+    /// <summary>True if a log was initialized in this directory. Once the log is initialized, a missing file means data loss.</summary>
     internal static bool IsInitialized(IFileSystem files, string directory)
         => files.FileExists(DurableFiles.Combine(directory, HardStateFile.Name)) && files.FileExists(DurableFiles.Combine(directory, DurableLogEndFile.Name));
 

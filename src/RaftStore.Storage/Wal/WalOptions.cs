@@ -3,8 +3,8 @@ namespace RaftStore.Storage.Wal;
 /// <summary>Sizes of a write-ahead log.</summary>
 public sealed class WalOptions
 {
-    /// <summary>The size of a segment file in bytes: a power of two, at least 64 KiB. It should be several times the largest batch. A batch that does
-    /// not fit an empty segment extends the file, and that extra space is not reserved in advance.</summary>
+    /// <summary>The size of a segment file in bytes: a power of two, at least 64 KiB. A segment should be several times as large as the largest batch. A batch
+    /// that does not fit an empty segment extends the file, and that extra space is not reserved in advance.</summary>
     public int SegmentBytes { get; init; } = 64 << 20;
 
     /// <summary>Maximum number of purged segments kept for reuse, besides the one spare that is always ready.</summary>
@@ -14,7 +14,7 @@ public sealed class WalOptions
     /// follower that is further behind gets the snapshot. If the disk fills up, these entries are released.</summary>
     public long MaxRetainedBytes { get; init; } = 1L << 30;
 
-    /// <summary>How many bytes to retain: at most a quarter of the available space (free space plus the log's size). The other three quarters are left for new
-    /// entries and the next snapshot.</summary>
+    /// <summary>How many bytes to retain: at most a quarter of the available space (free space plus the log's size). Three quarters of the space are left for
+    /// new entries and the next snapshot.</summary>
     internal long RetainedBytes(long availableBytes) => Math.Min(MaxRetainedBytes, availableBytes / 4);
 }

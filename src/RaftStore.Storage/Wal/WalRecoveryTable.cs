@@ -22,7 +22,7 @@ internal enum RecordScanResult
     Unknown,
 }
 
-/// <summary>What startup does about a finding.</summary>
+/// <summary>The action that startup takes after scanning a record.</summary>
 internal enum RecoveryVerdict
 {
     /// <summary>Accept the record and continue after it.</summary>

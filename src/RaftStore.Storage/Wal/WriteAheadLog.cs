@@ -4,9 +4,9 @@ using RaftStore.Storage.Files;
 
 namespace RaftStore.Storage.Wal;
 
-/// <summary>The log on disk. Not thread-safe; in production it belongs to the thread that currently writes the log.</summary>
+/// <summary>The log on disk. Not thread-safe: in production, only the thread that currently writes the log uses this object.</summary>
 /// <remarks>The log is strictly append-only. Even a truncation is an appended record, so nothing durable is ever overwritten, and a durable position stays
-/// durable. <c>FORMAT.md</c> shows the files and covers every crash.</remarks>
+/// durable. <c>FORMAT.md</c> describes the files, and the recovery from every possible crash.</remarks>
 public sealed class WriteAheadLog : IDisposable
 {
     private readonly IFileSystem _files;
@@ -44,8 +44,8 @@ public sealed class WriteAheadLog : IDisposable
         Reader = new LogReader(files, directory);
     }
 
-    /// <summary>Opens the log of a data directory, or creates an empty one, and recovers the entries after <paramref name="snapshot"/>. The argument is the
-    /// last entry of the newest valid snapshot, or (0, 0) if there is none.</summary>
+    /// <summary>Opens the log of a data directory, or creates an empty one, and recovers the entries after <paramref name="snapshot"/>. For the snapshot, pass
+    /// the last entry of the newest valid snapshot, or (0, 0) if there is none.</summary>
     /// <param name="sink">Receives committed entries while they are read; null to get them all in <paramref name="recovered"/>.</param>
     /// <exception cref="DataDirectoryException">The log is damaged, is from another cluster, has a newer format, or starts after the snapshot ends.</exception>
     public static WriteAheadLog Open(
@@ -94,10 +94,10 @@ public sealed class WriteAheadLog : IDisposable
         return RecoveredLog.Of(scanned, hardState.Value, snapshot, batches);
     }
 
-    /// <summary>Reads the log for followers that are behind. It may be used on a thread other than the log's own.</summary>
+    /// <summary>Reads the log for followers that are behind. The reader may run on a different thread than the log's writer.</summary>
     public LogReader Reader { get; }
 
-    /// <summary>Free bytes on the disk. Any thread may read it.</summary>
+    /// <summary>Free bytes on the disk. Any thread may read this property.</summary>
     public long FreeBytes => _files.FreeBytes(_directory);
 
     /// <summary>The size of a segment. The log grows by this many bytes at a time.</summary>
@@ -107,17 +107,17 @@ public sealed class WriteAheadLog : IDisposable
     /// to its batch. The rest of a segment is wasted if the next record does not fit.</summary>
     public long ReservedBytes => _pool.SpareBytes + Math.Max(0, _segments.Count > 0 ? _segments[^1].FileBytes - _writer.EndBytes : 0);
 
-    /// <summary>Bytes of records that no snapshot covers. This size determines when the next snapshot is taken.</summary>
+    /// <summary>Bytes of records that no snapshot covers. The uncovered size determines when the next snapshot is taken.</summary>
     public long LengthBytes => _extent.LengthBytes;
 
-    /// <summary>The last entry that a snapshot is known to cover.</summary>
+    /// <summary>The index of the last entry that is known to be in a snapshot.</summary>
     internal long CoveredIndex => _extent.CoveredIndex;
 
     /// <summary>True if no spare segment is ready: call <see cref="PrepareSpare"/> when there is nothing else to do.</summary>
     public bool WantsSpare => _pool.NeedsSpare && _failure is null;
 
-    /// <summary>True if the spare segment is behind schedule and must be written even though the log is busy. Writing the spare should start when the current
-    /// segment is a quarter full, and finish when that segment is three quarters full.</summary>
+    /// <summary>True if the spare segment is behind schedule and must be written even though the log is busy. The spare should be written while the current
+    /// segment fills from one quarter to three quarters.</summary>
     internal bool IsSpareLate => WantsSpare && _pool.BuiltBytes < 2 * (_writer.EndBytes - (_options.SegmentBytes / 4));
 
     /// <summary>Adds a request to the next <see cref="Sync"/>. The request's hard state is durable when this returns, so no entry can reach the disk before its
@@ -157,7 +157,8 @@ public sealed class WriteAheadLog : IDisposable
     }
 
     /// <summary>Writes everything appended since the last call, and returns once it is durable.</summary>
-    /// <exception cref="StorageIoException">No appended request may be acknowledged, now or later: the node must stop. Every later call fails too.</exception>
+    /// <exception cref="StorageIoException">No appended request may be acknowledged, now or later: the node must stop. After a failed sync, every later call
+    /// fails too.</exception>
     public void Sync()
     {
         CheckUsable();
@@ -205,7 +206,7 @@ public sealed class WriteAheadLog : IDisposable
 
         try
         {
-            // Sync the durable end first. Otherwise a power failure could restore an older durable end that points to a recycled segment.
+            // Sync the durable end first. Without this sync, a power failure could restore an older durable end that points to a recycled segment.
             _durable.DataSync();
             for (int done = 0; done < count; done++)
             {
@@ -294,8 +295,8 @@ public sealed class WriteAheadLog : IDisposable
         _checkpoint = CheckpointFile.Open(_files, _directory, _cluster);
         if (snapshot.Term > _hardState.Value.Term)
         {
-            // A leader's snapshot was installed, and the process died before it saved the leader's term. The node cast no vote in that term, since a vote is
-            // sent only once it is durable.
+            // A leader's snapshot was installed, and the process died before it saved the leader's term. The node cannot have voted in the snapshot's term,
+            // because a vote is saved before it is sent.
             _hardState.Write(new HardState(snapshot.Term, NodeId.None));
         }
 

@@ -3,8 +3,8 @@ using System.Net.Sockets;
 
 namespace RaftStore.Testing.Network;
 
-/// <summary>Forwards TCP connections. While its gate is closed, it still accepts connections, but nothing passes in either direction, not even a close.
-/// Afterwards everything arrives, in order.</summary>
+/// <summary>Forwards TCP connections. While the gate is closed, the relay still accepts connections, but holds back all data and any close of a connection.
+/// When the gate opens, the delayed traffic arrives in order.</summary>
 internal sealed class TcpRelay : IDisposable
 {
     private const int BufferBytes = 16 << 10;
@@ -29,7 +29,8 @@ internal sealed class TcpRelay : IDisposable
         _listener.Dispose();
     }
 
-    /// <summary>Connects to <paramref name="target"/> through a gate. Unlike with a listening relay, the caller sees a refused connection.</summary>
+    /// <summary>Connects to <paramref name="target"/> through a gate. If the target refuses the connection, this method throws, whereas a listening relay would
+    /// accept the connection first.</summary>
     /// <param name="closed">Closes the connection.</param>
     public static async Task<Stream> ConnectAsync(EndPoint target, TrafficGate gate, CancellationToken closed, CancellationToken cancellationToken)
     {

@@ -1,6 +1,6 @@
 namespace RaftStore.Testing.Network;
 
-/// <summary>Holds traffic back while it is closed. It starts open. Thread-safe.</summary>
+/// <summary>A gate that holds traffic back while closed. A new gate is open. Thread-safe.</summary>
 internal sealed class TrafficGate
 {
     private TaskCompletionSource? _closed;

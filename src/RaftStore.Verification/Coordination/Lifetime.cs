@@ -2,11 +2,12 @@ namespace RaftStore.Verification.Coordination;
 
 /// <summary>The history of one lease, session or lock acquisition, as its client saw it.</summary>
 /// <param name="TtlUs">The lease's time to live, in microseconds.</param>
-/// <param name="Calls">The acknowledged grant, then all other requests. Each request was sent after the previous request completed or was abandoned.</param>
+/// <param name="Calls">The client's requests in order, beginning with the acknowledged grant. Each request was sent after the previous request completed or was
+/// abandoned.</param>
 public sealed record Lifetime(long TtlUs, IReadOnlyList<CoordinationCall> Calls)
 {
-    /// <summary>The allowed clock error. It covers the 10 ms resolution of cluster time (1 % of the shortest lease), and clock drift between the nodes and the
-    /// clients.</summary>
+    /// <summary>The allowed clock error. The margin allows for clock drift between nodes and clients, and for the 10 ms resolution of cluster time (1 % of the
+    /// shortest lease).</summary>
     private const int ClockErrorPercent = 5;
 
     /// <summary>The request that granted the lease, the session or the lock.</summary>
@@ -16,8 +17,8 @@ public sealed record Lifetime(long TtlUs, IReadOnlyList<CoordinationCall> Calls)
     internal long SafeTtlUs => TtlUs * (100 - ClockErrorPercent) / 100;
 
     /// <summary>The earliest time at which the lease or the lock ownership may end.</summary>
-    /// <remarks>The TTL is measured from when the last acknowledged grant or renewal was sent. Ownership also ends as soon as a release is sent, unless the
-    /// release is refused. Because only send times are used, delays cannot cause a false violation.</remarks>
+    /// <remarks>The TTL starts at the send time of the last acknowledged grant or renewal. Ownership also ends as soon as a release is sent, unless the release
+    /// is refused. Because only send times are used, delays cannot cause a false violation.</remarks>
     internal long SafeUntilUs() => Math.Min(
         Calls.Last(call => call is { Kind: CallKind.Grant or CallKind.Renewal, IsDone: true }).SentUs + SafeTtlUs,
         Calls.FirstOrDefault(call => call is { Kind: CallKind.Release, Outcome: CallOutcome.Done or CallOutcome.Unknown })?.SentUs

@@ -4,7 +4,7 @@ namespace RaftStore.Verification.Coordination;
 
 /// <summary>Checks that a lock's tokens only increase, that its holders never overlap, and that no fenced write is applied after a later grant. Each
 /// acquisition of the lock is also checked as a lease.</summary>
-/// <remarks>Grants with an unknown outcome are left out. Omitting them is safe, because each rule applies to any two holders, not only to consecutive
+/// <remarks>Grants with an unknown outcome are left out. Omitting a grant is safe, because each rule applies to any two holders, not only to consecutive
 /// holders.</remarks>
 public static class LockModel
 {
@@ -15,7 +15,7 @@ public static class LockModel
         Lifetime[] byToken = [.. holds.OrderByDescending(TokenOf)];
         ILookup<long, long> revisions = byToken.SelectMany(AppliedWrites).ToLookup(write => write.Token, write => write.Revision);
 
-        // Two of the later grants (those with higher tokens): Next has the lowest token, and First has the earliest response.
+        // Among the grants with higher tokens, Next is the grant with the lowest token, and First is the grant with the earliest response.
         (CoordinationCall Next, CoordinationCall First)? later = null;
         foreach (Lifetime hold in byToken)
         {

@@ -4,8 +4,8 @@ namespace RaftStore.Verification.Coordination;
 
 /// <summary>A quota's usage and the contents of its prefix, both read at the same revision.</summary>
 /// <param name="ReportedBytes">The usage that the cluster reported for the quota; null if it reported no quota.</param>
-/// <param name="ListedBytes">The size of the keys and values that a list at the same revision returned.</param>
-/// <param name="Writes">The <see cref="CoordinationCall.Sequence"/> of the writes whose values the list returned.</param>
+/// <param name="ListedBytes">The total size of the prefix's keys and values, according to a list request.</param>
+/// <param name="Writes">For each listed value, the <see cref="CoordinationCall.Sequence"/> of the request that wrote it.</param>
 public sealed record QuotaUsageObservation(long? ReportedBytes, long ListedBytes, IReadOnlyList<long> Writes);
 
 /// <summary>Checks that a prefix never exceeds its quota, that its usage is exact, and that a refused write is never visible.</summary>
@@ -14,7 +14,7 @@ public static class QuotaModel
 {
     /// <summary>The broken rules.</summary>
     /// <param name="maxBytes">The quota.</param>
-    /// <param name="calls">The requests of all clients, in any order. A write that the quota refused is <see cref="CallOutcome.Gone"/>.</param>
+    /// <param name="calls">The requests of all clients, in any order. A write that the quota refused has the outcome <see cref="CallOutcome.Gone"/>.</param>
     public static IEnumerable<RuleViolation> Check(long maxBytes, IReadOnlyCollection<CoordinationCall> calls)
     {
         const string Subject = "the quota";

@@ -3,7 +3,8 @@ using static System.FormattableString;
 namespace RaftStore.Verification.Coordination;
 
 /// <summary>Checks that a session's write is applied exactly once, and that every retry gets the same response.</summary>
-/// <remarks>All writes of a session go to one new key, and write N + 1 is sent only after write N was acknowledged. So write N must create version N.</remarks>
+/// <remarks>All writes of a session go to one new key, and write N + 1 is sent only after write N was acknowledged. Write N must therefore create version N of
+/// the session's key.</remarks>
 public static class SessionModel
 {
     /// <summary>How many results a session keeps. After write N, the cluster may discard the results of writes 1 to N - ResultsKept.</summary>
@@ -34,7 +35,7 @@ public static class SessionModel
                     responses.TryAdd(sequence, call);
                     break;
 
-                // The previous write renewed the session, so the session and this write's result must still exist.
+                // The previous write renewed the session less than a TTL ago, so the cluster must still have the session and this write's result.
                 case (CallKind.Write, CallOutcome.Gone)
                     when sequence > newest - ResultsKept && call.CompletedUs < firstSentUs[sequence - 1] + session.SafeTtlUs:
                     return new RuleViolation(subject, "was forgotten early", Invariant($"for number {sequence}, {call} got session-expired"));

@@ -56,7 +56,7 @@ internal sealed record KeyEvent
     /// <summary>The written value.</summary>
     public string? Written { get; init; }
 
-    /// <summary>The revision that the write created. If the event changed nothing, this is the store's revision. The value is -1 if unknown.</summary>
+    /// <summary>The revision that the write created, or the store's revision if the event changed nothing; -1 if unknown.</summary>
     public long Revision { get; init; } = -1;
 
     /// <summary>The highest revision in any response that arrived before this operation was sent.</summary>
@@ -66,15 +66,15 @@ internal sealed record KeyEvent
 
     public long To { get; init; } = long.MaxValue;
 
-    /// <summary>True if the operation certainly took effect. False if its outcome is unknown.</summary>
+    /// <summary>True if the operation certainly took effect; false if its outcome is unknown.</summary>
     public bool IsCertain { get; init; } = true;
 
-    /// <summary>True if the operation reads a past revision. Such a read is ordered by that revision, not by its send time. The revision must have been created
-    /// before the response arrived.</summary>
+    /// <summary>True if the operation reads a past revision. A historical read is ordered by the revision it reads, not by its send time. The revision must
+    /// have been created before the response arrived.</summary>
     public bool IsPast { get; init; }
 
-    /// <summary>Returns a copy of the event with an unknown outcome. Such a write may or may not have happened.</summary>
-    /// <returns>Null if the event changes nothing, because a read without a response proves nothing.</returns>
+    /// <summary>Returns a copy of the event with an unknown outcome. A write with an unknown outcome may or may not have happened.</summary>
+    /// <returns>Null if the event is only a read, because a read with an unknown outcome proves nothing.</returns>
     public KeyEvent? Weakened() => Effect == KeyWriteEffect.None ? null : this with
     {
         IsCertain = false,

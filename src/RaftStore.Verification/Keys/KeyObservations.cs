@@ -28,7 +28,7 @@ internal sealed class KeyObservations
     /// <summary>Describes how a range read or a historical read contradicts the writes with known revisions; null if there is no contradiction.</summary>
     public string? Disagreement { get; set; }
 
-    /// <summary>True if every relevant write has a known revision. The key's state at any revision is then known without a search.</summary>
+    /// <summary>True if every relevant write has a known revision. The state of a settled key is known at every revision, without a search.</summary>
     public bool IsSettled => Events.TrueForAll(HasKnownPlace)
         && !(Events.Exists(entry => !entry.IsCertain && !HasSeen(entry.Written!)) && Events.Exists(MayNeedUnseenWrite));
 

@@ -10,11 +10,11 @@ internal readonly record struct Observation(Operation By, string Value, long Mod
 
 /// <summary>A write whose revision is known, either from the write's own response or from the response to a read.</summary>
 /// <param name="Revision">The revision.</param>
-/// <param name="Value">The key's value from then on; null after a deletion.</param>
+/// <param name="Value">The key's value after the write; null after a deletion.</param>
 /// <param name="Event">The write.</param>
 internal readonly record struct KnownWrite(long Revision, string? Value, KeyEvent Event);
 
-/// <summary>A revision that some client has seen. This revision is a lower bound for the revision of any request sent later.</summary>
+/// <summary>A revision that some client has seen. No request that is sent later may get a lower revision.</summary>
 /// <param name="Revision">The revision; -1 for none.</param>
 /// <param name="By">The event whose response contained the revision.</param>
 internal readonly record struct RevisionLowerBound(long Revision, Operation? By)

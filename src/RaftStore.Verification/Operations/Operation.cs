@@ -22,7 +22,7 @@ public enum OperationKind
 /// <summary>What the client knows about the outcome.</summary>
 public enum OperationOutcome
 {
-    /// <summary>The operation got a response. This includes a write whose condition failed, since the response shows the key's state.</summary>
+    /// <summary>The operation got a response. A write whose condition failed also has this outcome, since the response shows the key's state.</summary>
     Ok,
 
     /// <summary>The operation certainly changed nothing, and its response proves nothing.</summary>
@@ -59,7 +59,7 @@ public sealed record Operation
     /// <summary>When the request was sent, in any unit of a monotonic clock.</summary>
     public required long InvokedAt { get; init; }
 
-    /// <summary>When the response arrived, on the same clock; meaningless if the outcome is unknown.</summary>
+    /// <summary>The time when the response arrived, on the history's clock; meaningless if the outcome is unknown.</summary>
     public long CompletedAt { get; init; } = long.MaxValue;
 
     /// <summary>The outcome.</summary>

@@ -95,7 +95,7 @@ internal static class OperationFormatter
         : Seen(range, key) is not { } item ? $", '{Short(key)}' not among them"
         : $", among them '{Short(key)}' = '{Short(item.Value)}'{(item.ModRevision > 0 ? $" of revision {item.ModRevision}" : string.Empty)}";
 
-    /// <summary>The same text with its first letter capitalised.</summary>
+    /// <summary>Capitalises the first letter of a sentence.</summary>
     public static string Capitalised(string sentence) => char.ToUpperInvariant(sentence[0]) + sentence[1..];
 
     /// <summary>Formats a time of the history's clock.</summary>

@@ -28,7 +28,8 @@ public readonly record struct Precondition
     /// <summary>The key exists.</summary>
     public static Precondition IfExists => new(PreconditionKind.Exists);
 
-    /// <summary>The revision that the condition requires; 0 if the key must be absent. Has no meaning for other conditions.</summary>
+    /// <summary>The revision that the condition requires; 0 if the key must be absent. The value is meaningless unless the condition requires a revision or an
+    /// absent key.</summary>
     public long Revision { get; }
 
     /// <summary>True if there is no condition.</summary>

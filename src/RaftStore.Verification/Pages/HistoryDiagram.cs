@@ -10,7 +10,7 @@ internal sealed class HistoryDiagram
     /// <summary>Maximum number of other operations: enough to show what was happening, few enough to stay readable.</summary>
     private const int MaxOthers = 160;
 
-    /// <summary>Maximum number of a violation's operations in the drawing. Further operations are left out of the drawing.</summary>
+    /// <summary>Maximum number of a violation's operations in the drawing.</summary>
     private const int MaxPiece = 240;
 
     private const double Left = 92;

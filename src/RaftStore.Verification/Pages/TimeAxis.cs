@@ -1,7 +1,7 @@
 namespace RaftStore.Verification.Pages;
 
-/// <summary>A time axis that shows only the periods with activity and cuts out the rest. For example, a write and a stale read may each take a millisecond, but
-/// be minutes apart.</summary>
+/// <summary>A time axis that shows only the periods with activity and cuts out the rest. Without the cuts, a 1 ms write and a stale read minutes later would be
+/// too small to see.</summary>
 internal sealed class TimeAxis
 {
     private const double CutWidth = 46;

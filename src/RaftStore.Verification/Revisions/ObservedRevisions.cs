@@ -3,9 +3,10 @@ using RaftStore.Verification.Operations;
 
 namespace RaftStore.Verification.Revisions;
 
-/// <summary>Tracks when any client first saw each revision, across all keys. Checks later requests against these revisions.</summary>
-/// <remarks>The store has a single revision that only increases. A request sent after a response must be ordered after that response. So a read returns the
-/// response's revision or a higher one, and a write creates a higher revision.</remarks>
+/// <summary>Tracks when any client first saw each revision, across all keys. Checks each request against the revisions that were seen before it was
+/// sent.</summary>
+/// <remarks>The store has a single revision that only increases. A request sent after a response must be ordered after that response. After a response at
+/// revision S, a new read must return at least S, and a new write must create a revision above S.</remarks>
 internal sealed class ObservedRevisions
 {
     private readonly Operation[] _completed;

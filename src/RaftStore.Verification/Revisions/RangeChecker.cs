@@ -60,8 +60,8 @@ internal sealed class RangeChecker
         }
     }
 
-    /// <summary>Checks each range directly against every key that has a known state at the range's revision. For every other key, the range becomes a read in
-    /// that key's search.</summary>
+    /// <summary>Checks each range directly against every key that has a known state at the range's revision. If a key's state is unknown, the range read is
+    /// added to that key's search as a single-key read.</summary>
     public void Check()
     {
         HashSet<string> settled = [.. _facts.Values.Where(facts => facts.IsSettled).Select(facts => facts.Key)];
@@ -93,7 +93,8 @@ internal sealed class RangeChecker
         }
     }
 
-    /// <summary>Converts each range read that covers the key into a read of that key. Only for keys that were checked without a search.</summary>
+    /// <summary>Converts each range read that covers the key into a read of that key. Use this method only for keys that were checked without a
+    /// search.</summary>
     public IEnumerable<KeyEvent> ReadsOf(string key)
     {
         foreach (Operation range in _ranges.Where(range => range.Kind == OperationKind.Range && range.Outcome == OperationOutcome.Ok && range.Covers(key)))

@@ -10,7 +10,7 @@ namespace RaftStore.Verification.Search;
 /// <param name="RequiredValue">For <see cref="RequiredKeyState.Value"/> and <see cref="RequiredKeyState.NotRevision"/>: the number of the value, from
 /// 1.</param>
 /// <param name="Writes">The number that identifies the written value; 0 for a deletion and for an operation without effect.</param>
-/// <param name="Revision">The revision that a write created, or the revision in the response to any other operation; -1 if unknown.</param>
+/// <param name="Revision">The revision that the operation created if it is a write, otherwise the revision in its response; -1 if unknown.</param>
 internal readonly record struct RequiredOperation(
     KeyEvent Event, long From, long To, RequiredKeyState Requirement, int RequiredValue, int Writes, long Revision)
 {
@@ -28,17 +28,19 @@ internal enum OptionalWriteKind
 
 /// <summary>The search problem for one key: the operations for which the search must find an order. Immutable once built.</summary>
 /// <remarks>
-/// <para><b>What is left out, and why that is safe.</b> A write with an unknown outcome has certainly happened if a client saw its value. Such a write becomes
-/// an ordinary operation that ends when the value was first seen. A write that nobody saw is optional. Take any valid order in which an optional write u takes
-/// effect. If the next operation is an unconditional write, it overwrites u, and the order is also valid without u. So u is needed only if the very next
-/// operation depends on u's effect. Nobody saw an optional put's value, so the next operation can learn only that the key exists or has changed. Such an
-/// operation requires <see cref="RequiredKeyState.Present"/>, <see cref="RequiredKeyState.NotRevision"/>, or a revision that no known write has. An optional
-/// put is kept only if one of these operations ends after the put was sent. Likewise, a deletion is needed only before an operation that found the key absent
-/// or changed, or before a needed optional put-if-absent.</para>
-/// <para><b>Optional writes of one kind are interchangeable</b>: every deletion removes the key, and every unseen put writes an unseen value. So writes of one
-/// kind differ only in their send times. Any valid order stays valid if these writes are used in send order. So each kind is a queue that is consumed in order,
-/// and a search position only stores how many writes were used. A write conditional on a revision can take effect only while the key is at that revision. The
-/// key never returns to a revision, so such a write cannot be used twice and need not be counted.</para>
+/// <para><b>Which writes the search can safely omit.</b> A write with an unknown outcome has certainly happened if a client saw its value. An observed write is
+/// treated as an ordinary operation that ends when its value was first seen. A write with an unknown outcome is called optional if no client saw its value. If
+/// an unconditional write directly follows an optional write in a valid order, the order stays valid without the optional write. An optional write is therefore
+/// needed only if the very next operation depends on its effect. Nobody saw an optional put's value, so the next operation can learn only that the key exists
+/// or has changed. An operation can depend on an optional put only if it requires <see cref="RequiredKeyState.Present"/>,
+/// <see cref="RequiredKeyState.NotRevision"/>, or a revision that no known write has. An optional put is kept only if an operation that could depend on it ends
+/// after the put was sent. An optional deletion is needed only before an operation that found the key absent or changed, or before an optional put-if-absent
+/// that is itself needed.</para>
+/// <para><b>Optional writes of one kind are interchangeable</b>: every deletion removes the key, and every unseen put writes an unseen value. Optional writes
+/// of one kind differ only in their send times. A valid order stays valid if the optional writes of each kind are used in the order they were sent. Each kind
+/// of optional write therefore forms a queue, and a search position stores only how many writes it has taken from each queue. A write conditional on a revision
+/// can take effect only while the key is at that revision. A key never returns to an earlier revision, so a write conditional on a revision cannot be used
+/// twice and needs no counter.</para>
 /// </remarks>
 internal sealed class LinearizationProblem
 {
@@ -68,19 +70,20 @@ internal sealed class LinearizationProblem
     /// <summary>The usable writes of each <see cref="OptionalWriteKind"/>, ordered by the time they were sent.</summary>
     public KeyEvent[][] Optional { get; }
 
-    /// <summary>The optional writes that are conditional on a revision. They are indexed by the number of the value written at that revision.</summary>
+    /// <summary>The optional writes that are conditional on a revision. The dictionary's key identifies the value that was written at the required
+    /// revision.</summary>
     public Dictionary<int, KeyEvent[]> Conditional { get; }
 
     /// <summary>Whether there is any optional write.</summary>
     public bool HasOptional { get; }
 
-    /// <summary>Whether some put, certain or optional, has an unknown revision.</summary>
+    /// <summary>True if any required or optional put has an unknown revision.</summary>
     public bool HasPutOfUnknownRevision { get; }
 
     /// <summary>The number of writes with an unknown outcome that were left out.</summary>
     public int Pruned { get; }
 
-    /// <summary>True if a response shows the effect of an operation that was not sent yet. No order can explain such a response.</summary>
+    /// <summary>True if a response shows the effect of an operation that was not sent yet. No order can explain an effect that precedes its request.</summary>
     public bool ShowsTheFuture => Array.Exists(Operations, placed => placed.To < placed.From);
 
     /// <summary>The number of written values; they are numbered from 1.</summary>
@@ -149,7 +152,7 @@ internal sealed class LinearizationProblem
         return new RequiredOperation(entry, from, entry.To, need, number, entry.Written is null ? 0 : numbers[entry.Written], revision);
     }
 
-    /// <summary>Tightens the end times of writes. A write must take effect before the first response that shows its value.</summary>
+    /// <summary>Moves the end times of writes earlier where possible. A write must take effect before the first response that shows its value.</summary>
     private static void TightenEnds(RequiredOperation[] placed, KeyObservations facts, Dictionary<string, int> numbers)
     {
         long[] ends = new long[numbers.Count + 1];
@@ -192,8 +195,8 @@ internal sealed class LinearizationProblem
             .OrderBy(entry => entry.From)];
         optional =
         [
-            // If no known write created the revision in a deletion's condition, the deletion may have matched an unobserved put. Treat such a deletion as
-            // unconditional, which can only make the check more lenient.
+            // A deletion may expect a revision that no known write created, and still have matched an unobserved put. Ignore the deletion's condition in that
+            // case, which can only make the check more lenient.
             [.. needed.Where(entry => entry is { Effect: KeyWriteEffect.Delete }
                 && (entry.Requirement != RequiredKeyState.Revision || facts.ValueOf(entry.SeenRevision) is null))],
             [.. needed.Where(entry => entry is { Effect: KeyWriteEffect.Write, Requirement: RequiredKeyState.Any })],

@@ -9,16 +9,17 @@ internal enum SearchOutcome
     GaveUp,
 }
 
-/// <summary>Searches for an order of one key's operations that respects time and revisions and explains every response. It uses Wing and Gong's algorithm with
-/// Lowe's undo list, and remembers the positions it has visited. An instance runs once.</summary>
-/// <remarks> Four more rules keep the search short. A read that matches the state is linearized at once and never reconsidered. Such a read changes nothing, so
-/// it can always come first. A value is not overwritten while a remaining read observes it, because no value is written twice. Writes with known revisions have
-/// a fixed order, and a response's revision fixes the operation's position among these writes. An optional write is tried only if the next operation does not
-/// match the current state (see <see cref="LinearizationProblem"/>). </remarks>
+/// <summary>Searches for an order of one key's operations that respects time and revisions and explains every response. The search uses Wing and Gong's
+/// algorithm with Lowe's undo list, and remembers the positions it has visited. An instance runs once.</summary>
+/// <remarks> Four pruning rules keep the search short. A read that matches the state is linearized at once and never reconsidered. A matching read changes
+/// nothing, so it can always come first. No value is written twice, so the search never overwrites a value that a remaining read still has to see. Writes with
+/// known revisions have a fixed order, and a response's revision fixes the operation's position among these writes. An optional write is tried only if the next
+/// operation does not match the current state (see <see cref="LinearizationProblem"/>). </remarks>
 internal sealed class LinearizationSearch
 {
     /// <summary>The sequences of optional writes to try before an operation that does not match the state. No sequence needs more than two writes, because one
-    /// deletion and one put can reach any state. The "Conditional" choices are writes that require the key's current revision.</summary>
+    /// deletion and one put can reach any state. <c>ConditionalPut</c> and <c>ConditionalDelete</c> are writes that expect the key's current
+    /// revision.</summary>
     private static readonly OptionalWriteChoice[][] Chains =
     [
         [],
@@ -45,7 +46,8 @@ internal sealed class LinearizationSearch
     private int _knownNext;
     private int _last = -1;
 
-    /// <summary>The remaining operation that ends first; -1 if not computed yet. The value is cached while the next operation is chosen.</summary>
+    /// <summary>The remaining operation that ends first; -1 if not computed yet. This field is a cache, valid while the search chooses the next
+    /// operation.</summary>
     private int _firstEnd = -1;
 
     public LinearizationSearch(LinearizationProblem problem, SearchLimits limits)
@@ -120,7 +122,7 @@ internal sealed class LinearizationSearch
         return SearchOutcome.Found;
     }
 
-    /// <summary>The value with the given number.</summary>
+    /// <summary>Returns the written value that a value number identifies.</summary>
     public string ValueOf(int number) => Array.Find(_operations, operation => operation.Writes == number).Event.Written!;
 
     /// <summary>Linearizes a read if it matches the current state.</summary>
@@ -138,11 +140,11 @@ internal sealed class LinearizationSearch
         return false;
     }
 
-    /// <summary>True if a read can be linearized here without trying alternatives. This is always safe if the read leaves the search state unchanged.
-    /// Otherwise, the read raises the minimum revision of later writes, so it may have to be tried after some of them too. But a read cannot match after a
-    /// write with a known revision, and a read that saw a value cannot match after any write. So alternatives are needed in only two cases. One is a put with
-    /// an unknown revision, because the key may be deleted and recreated, or the reverse. The other is a <see cref="RequiredKeyState.NotRevision"/> read and
-    /// any write with an unknown revision.</summary>
+    /// <summary>True if a read can be linearized here without trying alternatives. A read that leaves the search state unchanged needs no alternatives. A read
+    /// that raises the minimum revision of later writes may also have to be tried after some of those writes. However, a read cannot match after a write with a
+    /// known revision, and a read that saw a value cannot match after any write. The search therefore needs alternatives for a read in only two cases. A put
+    /// with an unknown revision calls for alternatives, because the key may be deleted and recreated, or created and deleted. A
+    /// <see cref="RequiredKeyState.NotRevision"/> read also needs alternatives, because it may match after any write with an unknown revision.</summary>
     private bool MayBeForced(in RequiredOperation placed, in SearchState after) =>
         after == _state || placed.Revision < 0 || placed.Requirement is RequiredKeyState.Value
             || (placed.Requirement is RequiredKeyState.Absent or RequiredKeyState.Present && !_problem.HasPutOfUnknownRevision);
@@ -186,7 +188,7 @@ internal sealed class LinearizationSearch
             RequiredKeyState.Present => state.Value != SearchState.Absent,
             RequiredKeyState.Value => state.Value == placed.RequiredValue,
             RequiredKeyState.NotRevision => state.Value != placed.RequiredValue,
-            // No known write created the required revision. It can match only a value whose revision is unknown.
+            // No known write created the revision that the operation requires. The operation can therefore match only a value whose revision is unknown.
             RequiredKeyState.Revision => state.Value != SearchState.Absent && _problem.RevisionOf(state.Value) < 0
                 && (state.IsBound ? placed.Event.SeenRevision == state.MinRevision : placed.Event.SeenRevision >= state.MinRevision),
             _ => throw new ArgumentOutOfRangeException(nameof(operation), placed.Requirement, null),
@@ -344,7 +346,7 @@ internal sealed class LinearizationSearch
 
     private void NoteDeadEnd()
     {
-        // Record dead ends only for short histories. For a long history, recording would cost more than the search.
+        // Record dead ends only for short histories. For a long history, recording dead ends would cost more than the search.
         if (_operations.Length > SearchDeadEnd.MaxOperations || (_frames.Count <= Furthest.Depth && Furthest.Next.Count > 0))
         {
             return;
@@ -371,11 +373,11 @@ internal sealed class LinearizationSearch
     private readonly record struct SearchFrame(int Operation, int Chain, SearchState State, OptionalWriteCounts Use, int KnownNext, int Last, bool IsForced);
 }
 
-/// <summary>Where a search got stuck.</summary>
+/// <summary>A dead end: a position from which the search could not continue.</summary>
 /// <param name="Depth">The number of linearized operations.</param>
 /// <param name="Placed">The linearized operations, in order; empty if the history is too long to describe.</param>
 /// <param name="State">The key's state after those operations.</param>
-/// <param name="Next">The operations that could come next in real-time order. None of them matches the key's state.</param>
+/// <param name="Next">The operations that could come next in real-time order. None of the candidates matches the key's state.</param>
 /// <param name="Awaited">The later operations that must still observe the key's current value.</param>
 internal sealed record SearchDeadEnd(
     int Depth, IReadOnlyList<KeyEvent> Placed, SearchState State, IReadOnlyList<KeyEvent> Next, IReadOnlyList<KeyEvent> Awaited)

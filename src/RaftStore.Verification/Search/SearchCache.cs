@@ -4,14 +4,16 @@ namespace RaftStore.Verification.Search;
 
 /// <summary>The visited positions of a search: which operations are linearized, and the key's state after them. A position that failed once always fails, so it
 /// is not entered again.</summary>
-/// <remarks>A position has one bit per operation, and positions are compared exactly. Operations are linearized roughly in the order they were sent, so the
-/// leading bits are all set. To save memory, the cache stores a position only from the word with its first remaining operation.</remarks>
+/// <remarks>A position has one bit per operation, and positions are compared exactly. Operations are linearized roughly in the order they were sent, so a
+/// position's bitmap usually begins with a long run of ones. To save memory, the cache omits the leading words of the bitmap in which every bit is
+/// set.</remarks>
 internal sealed class SearchCache(long maxBytes)
 {
     private const int HeaderWords = 6;
     private const int BlockWords = 1 << 16;
 
-    /// <summary>The size of the first block, which is small because most keys have few positions. Each further block doubles, up to a maximum.</summary>
+    /// <summary>The size of the first block, which is small because most keys have few positions. The block size doubles with each new block, up to a
+    /// maximum.</summary>
     private const int FirstBlockWords = 1 << 10;
 
     private readonly List<ulong[]> _blocks = [];
@@ -28,7 +30,7 @@ internal sealed class SearchCache(long maxBytes)
     /// <param name="placed">One bit per operation.</param>
     /// <param name="first">The first operation that is not linearized.</param>
     /// <param name="last">The last linearized operation; -1 if there is none.</param>
-    /// <returns>True if the position is new. A full cache does not store the new position.</returns>
+    /// <returns>True if the position is new. If the cache is full, a new position is not stored.</returns>
     public bool Add(ulong[] placed, int first, int last, in SearchState state, in OptionalWriteCounts use)
     {
         int from = first >> 6;

@@ -1,7 +1,8 @@
 namespace RaftStore.Verification.Search;
 
 /// <summary>The key's state after some of the operations have been linearized.</summary>
-/// <param name="Value">The number of the key's value, from 1; 0 if the key does not exist; <see cref="Unseen"/> for a value that nobody saw.</param>
+/// <param name="Value">Identifies the key's value. Values are numbered from 1; 0 means that the key does not exist. A value that no client saw has the number
+/// <see cref="Unseen"/>.</param>
 /// <param name="MinRevision">The revision of the last write or, if that is unknown, a lower bound for it.</param>
 /// <param name="CompletedAt">The highest revision of any response linearized so far; a later write must have a higher revision.</param>
 /// <param name="IsBound">True if <c>MinRevision</c> is exact rather than a lower bound, because an operation after the last write required that

@@ -50,7 +50,7 @@ internal static class MemberRepairCommand
             }
             catch (RaftStoreException failure) when (last is not null && failure.Type?.EndsWith(":not-quarantined", StringComparison.Ordinal) == true)
             {
-                // The repair ended between two polls.
+                // The member is no longer quarantined, so the repair has finished since the last poll.
                 last = last with { Stage = "done" };
             }
             catch (RaftStoreException failure) when (last is not null && failure.Status is (null or >= 500)

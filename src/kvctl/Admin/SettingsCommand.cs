@@ -55,7 +55,7 @@ internal static class SettingsCommand
         return changes;
     }
 
-    /// <summary>Converts a size such as 10MiB to a number of bytes. Any other text is returned unchanged.</summary>
+    /// <summary>Converts a size such as 10MiB to a number of bytes. Text that is not a size is returned unchanged.</summary>
     /// <exception cref="UsageException">The unit is ambiguous, such as MB.</exception>
     public static string ToBytes(string value)
     {

@@ -68,7 +68,8 @@ internal static class StatusCommand
         return code == ExitCode.Ok && session.ClusterId is null ? ExitCode.Usage : code;
     }
 
-    /// <summary>Prints the memory use of the member that is closest to its budget. One line is enough, because all members hold the same keys.</summary>
+    /// <summary>Prints the memory use of the member that is closest to its budget. Showing one member is enough, because all members hold the same
+    /// keys.</summary>
     private static void PrintMemory(Session session, ClusterView view)
     {
         if (view.Rows.Where(row => row.Status?.Memory is { LimitBytes: > 0, Parts: not null })

@@ -237,7 +237,7 @@ internal sealed class BackupCommand
         "the target holds backups of several clusters. Choose one with --source-cluster: " + string.Join(", ", catalogs.Select(catalog =>
             $"{catalog.Cluster} (last written at {ArchiveFile.Format(catalog.Backups.Concat(catalog.Changes).Max(file => file.Time))})")));
 
-    /// <summary>Parses a time. The zone is required, because a guess could be off by hours.</summary>
+    /// <summary>Parses a time. The time zone is required, because a guess could be off by hours.</summary>
     private static DateTime? ParseTime(string? text) => text is null ? null
         : text is [.., 'Z'] or [.., '+' or '-', _, _, ':', _, _]
             && DateTimeOffset.TryParse(text, CultureInfo.InvariantCulture, DateTimeStyles.None, out DateTimeOffset time) ? time.UtcDateTime

@@ -6,7 +6,7 @@ using RaftStore.Etcd;
 
 namespace RaftStore.Kvctl.Bench;
 
-/// <summary>One connection to the server under test. It prefers its own endpoint, and fails over to the next endpoint that accepts a connection.</summary>
+/// <summary>One connection to the server under test. A connection prefers its assigned endpoint, and fails over to the next reachable endpoint.</summary>
 internal abstract class BenchConnection : IDisposable
 {
     /// <summary>The error of a request that was still running when the run ended.</summary>

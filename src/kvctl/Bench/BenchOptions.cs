@@ -21,7 +21,7 @@ internal enum BenchTarget
     /// <summary>etcd's gRPC API.</summary>
     Etcd,
 
-    /// <summary>A no-op HTTP endpoint. It measures the overhead of the load generator and the HTTP server.</summary>
+    /// <summary>A no-op HTTP endpoint. This target measures the overhead of the load generator and the HTTP server.</summary>
     Null,
 }
 

@@ -6,7 +6,7 @@ namespace RaftStore.Kvctl.Bench;
 /// <summary>Drives a closed loop: each client sends its next request as soon as it has a response.</summary>
 internal sealed class BenchRun(BenchOptions options, TextWriter progress, CancellationToken cancellationToken)
 {
-    /// <summary>The number of clients that preload the keys. More clients would not be faster.</summary>
+    /// <summary>The number of clients that preload the keys. More clients would not speed up the preload.</summary>
     private const int PreloadClients = 64;
 
     private const int MaxPreloadErrors = 1000;

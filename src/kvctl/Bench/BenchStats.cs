@@ -22,7 +22,7 @@ internal sealed class BenchStats(long from, long until)
     /// <summary>Latencies of successful writes that began during the measurement.</summary>
     public LatencyHistogram Writes { get; } = new();
 
-    /// <summary>Successful requests that ended during the measurement. The rate is computed from this count.</summary>
+    /// <summary>Successful requests that ended during the measurement. The throughput is computed from this count.</summary>
     public long Operations { get; private set; }
 
     /// <summary>Failed requests that began during the measurement, by label.</summary>

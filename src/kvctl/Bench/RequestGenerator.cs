@@ -51,8 +51,8 @@ internal sealed class KeyNumberAllocator(long first, long end)
 {
     private long _next = first;
 
-    /// <summary> Allocates key numbers that no earlier run has used. The first number is the Unix time in milliseconds, multiplied by 100,000. Two runs can
-    /// overlap only if the first exceeds 100 million writes per second. The numbers fit in 18 digits until the year 2286.</summary>
+    /// <summary> Allocates key numbers that no earlier run has used. The first number is the Unix time in milliseconds, multiplied by 100,000. Two runs can use
+    /// the same key numbers only if the earlier run exceeds 100 million writes per second. The numbers fit in 18 digits until the year 2286.</summary>
     public static KeyNumberAllocator Unused() => new(DateTimeOffset.UtcNow.ToUnixTimeMilliseconds() * 100_000, long.MaxValue);
 
     /// <summary>The next number; null if there are no more.</summary>

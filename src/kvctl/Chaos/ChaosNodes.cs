@@ -5,9 +5,9 @@ using RaftStore.Kvctl.Terminal;
 namespace RaftStore.Kvctl.Chaos;
 
 /// <summary>A target of fault injection.</summary>
-/// <param name="Id">Its id, as text.</param>
-/// <param name="Address">Its client address; null if unknown.</param>
-/// <param name="Zone">Its zone; null for none.</param>
+/// <param name="Id">The node's id, as text.</param>
+/// <param name="Address">The node's client address; null if unknown.</param>
+/// <param name="Zone">The node's zone; null for none.</param>
 internal sealed record ChaosNode(string Name, string Id, Uri? Address, string? Zone = null);
 
 /// <summary>The members of the cluster, with lookup by name, number or id.</summary>

@@ -27,7 +27,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
     /// <summary>Runs the check. Always ends the faults, revokes the leases and deletes the keys and the quota before it returns.</summary>
     public async Task<CheckSummary> RunAsync(CancellationToken cancellationToken)
     {
-        // Check that the user may write under the prefix. The prefix is new, so nothing is deleted.
+        // Test the user's write permission by deleting the run's prefix, which is still empty.
         await DeletePrefixAsync(cancellationToken);
         NodeConnection[] connections =
             [.. members.Nodes.Select(node => new NodeConnection(node, _clock, options.RequestTimeout, options.Tls, options.Authorization)
@@ -153,7 +153,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
         return durationUs;
     }
 
-    /// <returns>False if the quota cannot be set, for example without the permission <c>settings</c>. The report then says that quotas were not
+    /// <returns>False if the quota cannot be set, for example without the permission <c>settings</c>. Without a quota, the report says that quotas were not
     /// checked.</returns>
     private async Task<bool> TrySetQuotaAsync(CancellationToken cancellationToken)
     {
@@ -227,7 +227,7 @@ internal sealed class CheckRun(Session session, CheckRunOptions options, CheckMe
             }
             catch (RaftStoreException exception) when (exception.Code == RaftStoreErrorCode.NotFound)
             {
-                // An earlier attempt has removed it.
+                // An earlier attempt has already removed the quota.
                 return;
             }
             catch (Exception exception) when (exception is RaftStoreException or OperationCanceledException)

@@ -39,7 +39,7 @@ internal enum FaultKind
     /// <summary>All nodes of a zone are killed and started again.</summary>
     ZoneKill,
 
-    /// <summary>A greedy client overloads a node.</summary>
+    /// <summary>One client overloads a node with requests.</summary>
     Flood,
 }
 
@@ -105,8 +105,8 @@ internal sealed record CheckRunOptions
 }
 
 /// <summary>A node that receives requests.</summary>
-/// <param name="Endpoint">Its client address.</param>
-/// <param name="Zone">Its zone; null for none.</param>
+/// <param name="Endpoint">The node's client address.</param>
+/// <param name="Zone">The node's zone; null for none.</param>
 internal sealed record CheckTargetNode(string Name, Uri Endpoint, bool IsLearner = false, string? Zone = null);
 
 /// <summary>A member that receives no requests, because its client address is not known.</summary>

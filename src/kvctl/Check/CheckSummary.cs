@@ -65,7 +65,7 @@ internal sealed record CheckSummary
     /// <summary>Whether everything was checked and correct.</summary>
     public bool IsSuccess => Verdict == "linearizable";
 
-    /// <summary>Whether faults were requested and none happened.</summary>
+    /// <summary>True if faults were requested, but none was injected.</summary>
     public bool LacksFaults => Options.Faults.Count > 0 && Faults.Count == 0;
 
     /// <summary>The number of operations with the given outcome.</summary>

@@ -118,7 +118,7 @@ internal sealed class CheckWorker(CheckRunOptions options, CheckContext load, in
 /// <summary>The state that the clients of a check share. Thread-safe.</summary>
 internal sealed class CheckContext(CheckRunOptions options, IReadOnlyList<NodeConnection> nodes, Stopwatch clock)
 {
-    /// <summary>The number of keys in a shard. Each of these keys is created once, and a list request reads one shard.</summary>
+    /// <summary>The number of keys in a shard. Each key of a shard is created once, and a list request reads one shard.</summary>
     private const int ShardSize = 50;
 
     private readonly string[] _registers = [.. Enumerable.Range(0, options.Keys)
@@ -136,7 +136,8 @@ internal sealed class CheckContext(CheckRunOptions options, IReadOnlyList<NodeCo
     /// <summary>The exclusive end of the registers' key range. Registers are the keys that are written repeatedly.</summary>
     public string RegistersEnd { get; } = options.Prefix + "r0";
 
-    /// <summary>True once the history has <see cref="CheckRunOptions.MaxOperations"/> operations. The clients then stop sending requests.</summary>
+    /// <summary>True once the history has <see cref="CheckRunOptions.MaxOperations"/> operations. The clients stop sending requests when the history is
+    /// full.</summary>
     public bool IsFull => Volatile.Read(ref _turns) > options.MaxOperations;
 
     /// <summary>Called when <see cref="IsFull"/> becomes true. May be called more than once.</summary>

@@ -18,7 +18,8 @@ internal sealed class CoordinationCheck
 
     private readonly long _quotaBytes;
 
-    /// <param name="hasQuota">True if a quota of <see cref="QuotaWorker.MaxBytesOf"/> bytes is set on <see cref="QuotaPrefixOf"/>.</param>
+    /// <param name="hasQuota">True if the quota clients' prefix has a quota. See <see cref="QuotaPrefixOf"/> for the prefix, and
+    /// <see cref="QuotaWorker.MaxBytesOf"/> for the quota's size.</param>
     public CoordinationCheck(CheckRunOptions options, CheckContext load, bool hasQuota = false)
     {
         _quotaBytes = QuotaWorker.MaxBytesOf(QuotaPrefixOf(options));

@@ -39,7 +39,7 @@ internal abstract class CoordinationWorker(CheckContext load, int seed)
     /// <summary>Acquires one lease, session or lock, and uses it until it expires or is released.</summary>
     protected abstract Task UseOneAsync(CancellationToken stop);
 
-    /// <summary>Records a grant. Returns the list in which the caller records later requests for that grant.</summary>
+    /// <summary>Records a grant. Returns a list, to which the caller adds its later requests for the granted lease, session or lock.</summary>
     protected List<CoordinationCall> Begin(CoordinationCall grant, long ttlMs)
     {
         List<CoordinationCall> calls = [grant];

@@ -10,7 +10,7 @@ internal sealed class FinalReads(TextWriter log, IReadOnlyList<NodeConnection> n
     /// <summary>The total timeout for reading the keys and comparing the states.</summary>
     public static readonly TimeSpan MaxTime = TimeSpan.FromSeconds(60);
 
-    /// <summary>The timeout after Ctrl-C. It leaves the command time to delete the run's keys and exit within a minute.</summary>
+    /// <summary>The timeout after Ctrl-C. The timeout is short enough for the command to delete the run's keys and exit within a minute.</summary>
     public static readonly TimeSpan MaxInterruptedTime = TimeSpan.FromSeconds(15);
 
     /// <summary>How many keys to read on each node, at most.</summary>
@@ -31,8 +31,8 @@ internal sealed class FinalReads(TextWriter log, IReadOnlyList<NodeConnection> n
     /// <summary>Reads every key on every node and compares the states.</summary>
     /// <param name="reader">The client that reads.</param>
     /// <param name="keys">How many keys there are.</param>
-    /// <param name="maxTime">The total timeout. The reads get at most two thirds of it, and the comparison gets the rest.</param>
-    /// <param name="stop">Cancels the reads and the comparison. The result then says that the states were not compared.</param>
+    /// <param name="maxTime">The total timeout. The reads get at most two thirds of the timeout, and the comparison gets the rest.</param>
+    /// <param name="stop">Cancels the reads and the comparison. After cancellation, the result says that the states were not compared.</param>
     /// <returns>The result of the comparison. Does not throw on cancellation.</returns>
     public async Task<StateComparison> RunAsync(CheckWorker reader, int keys, TimeSpan maxTime, CancellationToken stop)
     {

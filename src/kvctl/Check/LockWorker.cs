@@ -3,8 +3,8 @@ using static System.FormattableString;
 
 namespace RaftStore.Kvctl.Check;
 
-/// <summary>Acquires a lock and writes the fencing token to a key named after the lock. Then releases the lock or lets it expire. Like a paused lock holder,
-/// the worker keeps writing until fencing rejects a write.</summary>
+/// <summary>Acquires a lock and writes the fencing token to a key named after the lock. The worker then releases the lock or lets it expire. Like a paused lock
+/// holder, the worker keeps writing until fencing rejects a write.</summary>
 internal sealed class LockWorker(CheckContext load, int seed, string name) : CoordinationWorker(load, seed)
 {
     /// <summary>The shortest TTL that the API allows. With this TTL, a lock can expire while its holder waits for a paused node.</summary>

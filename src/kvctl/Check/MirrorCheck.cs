@@ -101,7 +101,7 @@ internal sealed class MirrorCheck : IDisposable
         }
         catch (Exception e) when (e is MirrorException or EtcdException or OperationCanceledException)
         {
-            // The mirror was fenced or aborted, or a fault kept it from starting. EndAsync detects if no mirror ever works.
+            // The mirror was fenced or aborted, or a fault kept it from starting. If mirroring never succeeds, EndAsync reports an error.
         }
     }
 

@@ -74,7 +74,7 @@ internal sealed class NodeConnection : IDisposable
         return ended with { CompletedAt = NowUs(_clock) };
     }
 
-    /// <summary>Sends an arbitrary request. Returns whether it succeeded, and the response body; null if there is no response.</summary>
+    /// <summary>Sends an arbitrary request. Returns a success flag and the response body, or null if there is no response.</summary>
     public async Task<(bool IsOk, byte[] Body)?> SendAsync(HttpRequestMessage request)
     {
         try

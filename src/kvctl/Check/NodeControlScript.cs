@@ -7,14 +7,14 @@ namespace RaftStore.Kvctl.Check;
 /// <summary>The script that kills, starts, pauses and resumes nodes.</summary>
 internal static class NodeControlScript
 {
-    /// <summary>The errno for an executable file that names no interpreter.</summary>
+    /// <summary>The errno for an executable script without a shebang line.</summary>
     private const int ExecFormatError = 8;
 
     /// <summary>The script's exit code when it rejects a command without doing anything.</summary>
     private const int Refused = 2;
 
     /// <summary>Runs the script directly if it is executable, otherwise with bash. The node's address is passed in an environment variable.</summary>
-    /// <returns>The error message or null, and whether the script definitely changed nothing.</returns>
+    /// <returns>The error message (null on success), and a flag that is true if the script definitely changed nothing.</returns>
     public static async Task<(string? Error, bool DidNothing)> RunAsync(string path, string verb, CheckTargetNode node)
     {
         string called = $"{path} {verb} {node.Name}";
@@ -47,7 +47,7 @@ internal static class NodeControlScript
             }
             catch (Win32Exception exception) when (exception.NativeErrorCode == ExecFormatError)
             {
-                // The file names no interpreter. A shell would treat it as a shell script, so fall back to bash.
+                // A shell would run a file without a shebang line as a shell script, so fall back to bash.
             }
         }
 

@@ -10,12 +10,13 @@ namespace RaftStore.Kvctl.Check;
 /// the check can tell afterwards whether a refused write was applied.</summary>
 internal sealed class RequestFloodFault(CheckRunOptions options, Stopwatch clock)
 {
-    /// <summary>Longer than a node's default timeout, so that the node's refusal arrives before the client times out.</summary>
+    /// <summary>The client's timeout exceeds a node's default timeout, so that the client receives the node's refusal.</summary>
     private static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(15);
 
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>Padding for each transaction: a failure branch with a 1 MiB value. It never runs, so it fills the log but not the store.</summary>
+    /// <summary>Padding for each transaction: a failure branch with a 1 MiB value. The failure branch never runs, so the padding fills the log but not the
+    /// store.</summary>
     private readonly Lazy<byte[]> _ballast = new(() => Encoding.ASCII.GetBytes(
         $$$""","failure":[{"put":{"key":"{{{Base64(options.Prefix + "never")}}}","value":"{{{Convert.ToBase64String(new byte[1 << 20])}}}"}}]}"""));
 
@@ -26,7 +27,8 @@ internal sealed class RequestFloodFault(CheckRunOptions options, Stopwatch clock
 
     private long _sent;
 
-    /// <summary>The number of 1 MiB transactions in flight. The default overflows a node's parse queue and write queue (96 MiB each).</summary>
+    /// <summary>The number of 1 MiB transactions in flight. The default number is enough to overflow a node's parse queue and write queue (96 MiB
+    /// each).</summary>
     public int WritersPerNode { get; init; } = 256;
 
     /// <summary>The lists in flight.</summary>
@@ -46,7 +48,8 @@ internal sealed class RequestFloodFault(CheckRunOptions options, Stopwatch clock
         }));
     }
 
-    /// <summary>Compares the responses with the keys that exist, and adds the findings to a result. All floods must have ended.</summary>
+    /// <summary>Compares the responses with the keys that exist, and adds the findings to a result. Call this method only after all floods have
+    /// ended.</summary>
     public async Task<CoordinationResult> EvaluateAsync(RaftStoreClient client, CoordinationResult others)
     {
         if (_sent == 0)

@@ -5,13 +5,13 @@ namespace RaftStore.Kvctl.Check;
 /// <summary>Whether all nodes have the same state.</summary>
 /// <param name="AreEqual">Null if the states could not be compared.</param>
 /// <param name="Index">The applied index that was compared.</param>
-/// <param name="Hashes">Each node's hash at that index.</param>
+/// <param name="Hashes">Each node's state hash at the compared index.</param>
 /// <param name="Problem">Why the states could not be compared.</param>
 internal sealed record StateComparison(bool? AreEqual, long Index, IReadOnlyDictionary<string, string> Hashes, string? Problem)
 {
     /// <summary>Waits until all nodes have applied the same index, and compares their states at that index.</summary>
     /// <param name="wait">Called with the reason each time the states cannot be compared yet.</param>
-    /// <param name="stop">Ends the wait. The states then count as not compared; nothing is thrown.</param>
+    /// <param name="stop">Ends the wait. Cancellation does not throw: the result says that the states were not compared.</param>
     public static async Task<StateComparison> MakeAsync(IReadOnlyList<NodeConnection> nodes, Func<string, Task> wait, CancellationToken stop)
     {
         string problem = "there was no time left";

@@ -91,7 +91,7 @@ internal static class ContextCommand
         return command;
     }
 
-    /// <summary>A command that changes one context. <paramref name="change"/> returns its message.</summary>
+    /// <summary>Creates a command that changes one context. The <paramref name="change"/> callback returns the message to print.</summary>
     private static Command CreateChange(string verb, string description, Func<ContextFile, string, string> change)
     {
         Argument<string> name = Name();

@@ -208,7 +208,8 @@ internal static class ClusterChecks
         return age.TotalMilliseconds > 2.0 * newest.IntervalMs ? Finding.Error($"{found}, which is over twice the interval.", Advice) : Finding.Ok($"{found}.");
     }
 
-    /// <summary>Finds broken links between members that the leader can still reach. Such a link does no harm until the leader fails.</summary>
+    /// <summary>Finds broken links between members that the leader can still reach. A broken link between followers does no harm until the leader
+    /// fails.</summary>
     private static IEnumerable<Finding> CutLinks(ClusterView view)
     {
         MemberRow[] healthy = [.. view.Rows.Where(row => row.Member is { Healthy: true, ReadReplica: not true })];

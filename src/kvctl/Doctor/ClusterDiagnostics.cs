@@ -23,7 +23,8 @@ internal sealed record ClusterDiagnostics(ClusterView View, IReadOnlyList<NodeDi
         ClusterView view = await ClusterView.TakeAsync(session, cancellationToken);
         MemberRow[] reachable = [.. view.Rows.Where(row => row.Status is not null)];
 
-        // Request hashes at two indexes. Idle members can report a hash at the highest applied index. Busy members keep hashes at recent multiples of 1,000.
+        // Ask each member for its state hashes at two log indexes. Idle members can report a hash at the highest applied index. Busy members keep the hashes of
+        // recent indexes that are multiples of 1,000.
         long[] indexes = [.. new[] { reachable.Max(row => row.Status!.AppliedIndex as long?), reachable.Min(row => row.Status!.StateHash?.Index) }
             .OfType<long>().Distinct()];
         NodeDiagnostics[] nodes = await Task.WhenAll(reachable.Select(async row => new NodeDiagnostics(row.Name ?? row.Address!, row.Endpoint!, row.Status!)

@@ -8,7 +8,7 @@ using RaftStore.Kvctl.Terminal;
 namespace RaftStore.Kvctl.Doctor;
 
 /// <summary><c>debug bundle</c>: saves a cluster's diagnostics in one archive, for a bug report.</summary>
-/// <remarks>The bundle must not contain keys, values or secrets. It is therefore built from a fixed list of safe endpoints, never from logs, flags, the
+/// <remarks>The bundle must not contain keys, values or secrets. The bundle is built only from a fixed list of safe endpoints, never from logs, flags, the
 /// environment or accounts. Status responses are parsed and serialized again, which drops any field that a newer server adds.</remarks>
 internal static class DebugCommand
 {
@@ -73,7 +73,8 @@ internal static class DebugCommand
         return ExitCode.Ok;
     }
 
-    /// <summary>Removes the backups' target and error text. Both come from outside RaftStore, and may quote credentials or a signed URL.</summary>
+    /// <summary>Removes the backups' target and error text. The target and the error text come from outside RaftStore, and may quote credentials or a signed
+    /// URL.</summary>
     private static NodeDiagnostics Redact(NodeDiagnostics node)
     {
         return node.Backups.Body is not { } backups ? node
@@ -82,14 +83,14 @@ internal static class DebugCommand
         static string? Hide(string? text) => string.IsNullOrEmpty(text) ? text : "(redacted)";
     }
 
-    /// <summary>Removes the series of prefixes' quotas, because their labels are parts of keys.</summary>
+    /// <summary>Removes the quota metrics, because their labels contain key prefixes.</summary>
     private static NodeHttpResponse<byte[]> WithoutPrefixes(NodeHttpResponse<byte[]> metrics) => metrics.Body is null ? metrics : metrics with
     {
         Body = Encoding.UTF8.GetBytes(string.Join('\n',
             Encoding.UTF8.GetString(metrics.Body).Split('\n').Where(line => !line.StartsWith("raftstore_prefix_quota_", StringComparison.Ordinal)))),
     };
 
-    /// <param name="number">Makes the folder name unique. During a replacement, two members have the same name.</param>
+    /// <param name="number">A number that makes the node's folder name unique. During a replacement, two members have the same name.</param>
     private static async Task<DebugBundleFile[]> ReadNodeAsync(
         NodeDiagnosticsClient reader, NodeDiagnostics node, int number, CancellationToken cancellationToken)
     {

@@ -22,7 +22,7 @@ internal sealed class DoctorReport(ClusterDiagnostics cluster)
         ("backups", ClusterChecks.Backups),
     ];
 
-    /// <summary>At least one finding for each check.</summary>
+    /// <summary>The findings of all checks; every check has at least one.</summary>
     public IReadOnlyList<Finding> Findings { get; } =
         [.. Checks.SelectMany(check => Shown([.. check.Run(cluster)]).Select(finding => finding with { Check = check.Name }))];
 

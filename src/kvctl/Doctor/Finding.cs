@@ -25,7 +25,7 @@ internal sealed record Finding(Severity Severity, string Message, string? Advice
     /// <summary>The name of the check. <see cref="DoctorReport"/> sets it.</summary>
     public string Check { get; init; } = "";
 
-    /// <summary>A check's summary. It is shown only if the check has no other finding.</summary>
+    /// <summary>A check's summary. The summary is shown only if the check has no other finding.</summary>
     public static Finding Ok(string message) => new(Severity.Ok, message, Advice: null);
 
     public static Finding Skipped(string message, string advice) => new(Severity.Skipped, message, advice);

@@ -9,7 +9,7 @@ namespace RaftStore.Kvctl.Doctor;
 internal readonly record struct NodeHttpResponse<T>(T? Body, int Status)
     where T : class
 {
-    /// <summary>A short reason for the failure. It never includes text from the node's response.</summary>
+    /// <summary>A short reason for the failure. The reason never includes text from the node's response.</summary>
     public string Failure => Status switch
     {
         0 => "no valid response",

@@ -75,8 +75,8 @@ internal static class DelCommand
                     cancellationToken: cancellationToken);
                 bool isLast = page.Entries.Count < 2 || (page.Cursor is null && pageSize == ListOptions.MaxPageSize);
 
-                // Leave the page's last key for the next batch. The range's end is exclusive, so including that key would need an end one byte longer than the
-                // key. Such an end could exceed the key size limit.
+                // Leave the page's last key for the next batch. The range's end is exclusive, so including the last key would need an end key that is one byte
+                // longer. The longer end key could exceed the key size limit.
                 KeyRange batch = isLast ? everything : KeyRange.Between(page.Entries[0].Key, page.Entries[^1].Key);
                 if (await TryDeleteAsync(session.Client, batch, cancellationToken) is not { } result)
                 {

@@ -78,7 +78,7 @@ internal sealed partial class ClusterDirectory(string root)
     /// <summary>Returns the node's process; null if it is stopped.</summary>
     public NodeProcess? Find(int node) => NodeProcess.Find(RunFile(node, "pid"));
 
-    /// <summary>Reads <c>cluster.conf</c>. Returns false if there is none.</summary>
+    /// <summary>Reads <c>cluster.conf</c>. Returns false if the file does not exist.</summary>
     public bool TryLoad()
     {
         if (!File.Exists(ConfigFile))
@@ -104,7 +104,7 @@ internal sealed partial class ClusterDirectory(string root)
 
     public void Mark(int node, string extension) => Touch(RunFile(node, extension));
 
-    /// <summary>Starts a node's server. Returns false if it exited at once.</summary>
+    /// <summary>Starts a node's server. Returns false if the server exited at once.</summary>
     public bool TryStart(int node, string[] server)
     {
         string tls = Path.Combine(TlsDirectory, $"n{node}");

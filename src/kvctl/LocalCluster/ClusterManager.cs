@@ -352,7 +352,7 @@ internal sealed class ClusterManager
                 """);
         }
 
-        // Detect nodes that were removed with 'kvctl member remove'. The only local evidence is a line in the node's log.
+        // Detect nodes that were removed with 'kvctl member remove'. The only local evidence of a removal is a line in the node's log.
         foreach (int node in _cluster.Nodes.Where(node =>
             _cluster.Find(node) is null && _cluster.Tail(node, 5).Contains("was removed from its cluster", StringComparison.Ordinal)))
         {
@@ -433,7 +433,8 @@ internal sealed class ClusterManager
         }
     }
 
-    /// <summary>Fails if another program listens on a port of a stopped node. That program's responses would be mistaken for the node's.</summary>
+    /// <summary>Fails if another program listens on a port of a stopped node. Responses from another program would be mistaken for responses from the
+    /// node.</summary>
     private async Task RequireFreePortsAsync(params int[] nodes)
     {
         foreach (int port in nodes.Where(node => _cluster.Find(node) is null).SelectMany(node => new[] { _cluster.ClientPort(node), _cluster.PeerPort(node) }))
@@ -453,7 +454,7 @@ internal sealed class ClusterManager
         }
     }
 
-    /// <summary>Fails if no node is running. Otherwise a request could reach another cluster that now uses the same ports.</summary>
+    /// <summary>Fails if no node is running. While all nodes are stopped, a request could reach another cluster that now uses the same ports.</summary>
     private void RequireRunning()
     {
         if (_cluster.Nodes.All(node => _cluster.Find(node) is null))
@@ -462,7 +463,7 @@ internal sealed class ClusterManager
         }
     }
 
-    /// <summary>Returns the command that runs the server. The second candidate is the output path of the build scripts.</summary>
+    /// <summary>Returns the command that runs the server. The search for the server includes the output path of the build scripts.</summary>
     private string[] FindServer()
     {
         string name = OperatingSystem.IsWindows() ? "raftstore.exe" : "raftstore";
@@ -486,7 +487,8 @@ internal sealed class ClusterManager
             return;
         }
 
-        // An initial member must not restart without its data. If all members did so, they would bootstrap an empty cluster that looks like the old one.
+        // An initial member must not restart without its data. If all members restarted without data, they would bootstrap an empty cluster that looks like the
+        // old one.
         if (node <= _cluster.InitialSize && _cluster.IsBootstrapped && !File.Exists(_cluster.RunFile(node, "joins")) && !Directory.Exists(_cluster.Data(node)))
         {
             throw new ClusterException(

@@ -14,8 +14,8 @@ internal static class ChildProcess
     /// <summary>The time between SIGTERM and SIGKILL.</summary>
     private static readonly TimeSpan TerminateGracePeriod = TimeSpan.FromSeconds(5);
 
-    /// <summary>How often descendants are recorded. They must be recorded in advance: on Ctrl-C, a child shell exits at once, and its children can no longer be
-    /// found.</summary>
+    /// <summary>How often descendants are recorded. Descendants must be recorded in advance: on Ctrl-C, a child shell exits at once, and its children can no
+    /// longer be found.</summary>
     private static readonly TimeSpan ScanPeriod = TimeSpan.FromMilliseconds(500);
 
     private static readonly TimeSpan PollPeriod = TimeSpan.FromMilliseconds(50);

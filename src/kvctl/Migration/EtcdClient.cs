@@ -20,7 +20,7 @@ internal interface IEtcdClient
     IRevisionFeed Watch(EtcdKeyRange range, RevisionAssembler assembler);
 }
 
-/// <summary>A gRPC client for etcd or RaftStore. It retries a failed call on the next endpoint, so every call must be idempotent.</summary>
+/// <summary>A gRPC client for etcd or RaftStore. The client retries a failed call on the next endpoint, so every call must be idempotent.</summary>
 /// <param name="endpoints">The store's client addresses.</param>
 /// <param name="timeout">How long one attempt may take.</param>
 internal sealed class EtcdClient(IReadOnlyList<Uri> endpoints, EtcdCredentials access, TimeSpan timeout) : IEtcdClient, IDisposable
@@ -78,7 +78,7 @@ internal sealed class EtcdClient(IReadOnlyList<Uri> endpoints, EtcdCredentials a
     }
 
     /// <summary>Checks that all responses come from one cluster.</summary>
-    /// <exception cref="EtcdException">This response comes from another cluster.</exception>
+    /// <exception cref="EtcdException">The response came from a different cluster than expected.</exception>
     public void CheckCluster(ResponseHeader? header)
     {
         if (header is { ClusterId: not 0 and var id } && Interlocked.CompareExchange(ref _clusterId, id, 0) is not 0 and var expected && expected != id)
@@ -153,7 +153,7 @@ internal sealed class EtcdClient(IReadOnlyList<Uri> endpoints, EtcdCredentials a
 }
 
 /// <summary>A store refused a call, or did not respond.</summary>
-/// <param name="message">Names the store, and says what is wrong.</param>
+/// <param name="message">A message that names the store and describes the error.</param>
 internal sealed class EtcdException(string message, StatusCode code) : Exception(message)
 {
     public StatusCode Code { get; } = code;

@@ -6,8 +6,8 @@ using RaftStore.Kvctl.Terminal;
 namespace RaftStore.Kvctl.Migration;
 
 /// <summary>Copies an etcd cluster into another store, mirrors changes until the cutover, and then compares both stores.</summary>
-/// <remarks>Locks and elections order their waiters by create revision. So the keys of each directory (the name up to the last slash) are created in their
-/// original order.</remarks>
+/// <remarks>Locks and elections order their waiters by create revision. The import therefore creates the keys of each directory in their original order. A
+/// key's directory is its prefix up to the last slash.</remarks>
 internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient target, EtcdKeyRange range, LeaseMirror leases)
 {
     /// <summary>Keys in one transaction; etcd's limit is 128 operations.</summary>
@@ -38,7 +38,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
     public long Copied => Volatile.Read(ref _copied);
 
     /// <summary>Copies every key.</summary>
-    /// <param name="sourceRevision">The source store's revision. The target's revision is raised well above it before the keys are copied.</param>
+    /// <param name="sourceRevision">The source store's revision. The target's revision is raised well above the source's before the keys are copied.</param>
     public async Task CopyAsync(ChangeFeed feed, long sourceRevision, bool deletesOthers, CancellationToken cancellationToken)
     {
         List<KeyValue> keys = await ListAsync(source, cancellationToken);
@@ -109,7 +109,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
         return different;
     }
 
-    /// <summary>Raises the target's revision, so that revisions from the source count as compacted. This forces a client that resumes from a source revision to
+    /// <summary>Raises the target's revision, so that revisions from the source count as compacted. A client that resumes from a source revision must then
     /// reload all keys.</summary>
     private async Task BumpRevisionAsync(long sourceRevision, CancellationToken cancellationToken)
     {
@@ -167,7 +167,7 @@ internal sealed class EtcdImport(Session session, EtcdClient source, EtcdClient 
     private async Task<List<KeyValue>> ListAsync(EtcdClient store, CancellationToken cancellationToken) =>
         await KeyPager.ListAsync(store, range.ToRequest(keysOnly: true), cancellationToken).ToListAsync(cancellationToken);
 
-    /// <summary>Deletes the keys that exist only in the target store. Without <c>--delete</c>, such keys are an error.</summary>
+    /// <summary>Deletes the keys that exist only in the target store. Without <c>--delete</c>, an extra key in the target store is an error.</summary>
     private async Task DeleteOthersAsync(List<KeyValue> keys, bool deletesOthers, CancellationToken cancellationToken)
     {
         HashSet<ReadOnlyMemory<byte>> known = new(keys.Select(key => key.Key), KeyComparer.Instance);

@@ -10,7 +10,7 @@ internal static class EtcdImportCommand
     private const int DifferencesShown = 10;
 
     /// <param name="session">The target cluster.</param>
-    /// <param name="options">What to copy, and how.</param>
+    /// <param name="options">The options of the import.</param>
     /// <param name="cancellationToken">Cancelled by Ctrl-C, which starts the cutover.</param>
     public static async Task<int> RunAsync(Session session, EtcdImportOptions options, CancellationToken cancellationToken)
     {
@@ -74,7 +74,7 @@ internal static class EtcdImportCommand
         }
     }
 
-    /// <summary>Renews the leases. If that fails, the copy is cancelled.</summary>
+    /// <summary>Renews the leases. If a renewal fails, the copy is cancelled.</summary>
     private static async Task KeepAliveAsync(LeaseMirror leases, CancellationTokenSource copying, CancellationToken cancellationToken)
     {
         try

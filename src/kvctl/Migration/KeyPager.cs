@@ -63,7 +63,7 @@ internal sealed class KeyPager(IEtcdClient store)
             }
             catch (EtcdException e) when (e.Code == StatusCode.ResourceExhausted && _limit > 1)
             {
-                // The values have become much longer, and the page exceeds the memory limit of the store or of the client.
+                // This page's values are much larger than estimated, so the page exceeds the memory limit of the store or of the client.
                 _limit = Math.Max(1, _limit / 8);
             }
         }

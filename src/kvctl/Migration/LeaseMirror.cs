@@ -22,7 +22,7 @@ internal sealed class LeaseMirror(EtcdClient source, EtcdClient target, bool cop
     public int Count => _copies.Count;
 
     /// <summary>Copies a lease unless it is already copied.</summary>
-    /// <returns>The id of the copy; 0 if the original lease has ended.</returns>
+    /// <returns>The id of the copied lease; 0 if the original lease has ended.</returns>
     public async Task<long> CopyAsync(long id, CancellationToken cancellationToken)
     {
         if (id == 0 || _copies.ContainsKey(id))
@@ -50,7 +50,7 @@ internal sealed class LeaseMirror(EtcdClient source, EtcdClient target, bool cop
     }
 
     /// <summary>Renews the copies until cancellation.</summary>
-    /// <exception cref="EtcdException">A store cannot be reached, or a copied lease has ended before its original.</exception>
+    /// <exception cref="EtcdException">A store cannot be reached, or a copied lease has ended while the original lease still exists.</exception>
     public async Task KeepAliveAsync(CancellationToken cancellationToken)
     {
         while (!cancellationToken.IsCancellationRequested)

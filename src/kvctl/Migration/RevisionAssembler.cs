@@ -2,14 +2,14 @@ using RaftStore.Etcd;
 
 namespace RaftStore.Kvctl.Migration;
 
-/// <summary>The changes of one revision. A revision without events is a progress notification, unless it is incomplete.</summary>
+/// <summary>The changes of one revision. A complete batch without events is a progress notification.</summary>
 /// <param name="Events">The changes, in order. A key may occur more than once.</param>
 /// <param name="Bytes">The size of the events; see <see cref="SizeOf"/>.</param>
-/// <param name="IsIncomplete">True if changes up to this revision are missing. If the revision was too large to keep, only its first event is left. If there
-/// is no event, the store no longer has the changes, and the watch has ended.</param>
+/// <param name="IsIncomplete">True if changes up to this revision are missing. If the revision was too large to keep, only its first event is left. An
+/// incomplete batch without events means that the store no longer has the changes and the watch has ended.</param>
 internal sealed record RevisionEventBatch(long Number, List<Event> Events, long Bytes = 0, bool IsIncomplete = false)
 {
-    /// <summary>An operation's maximum overhead besides its key and value, in a log entry or in a result.</summary>
+    /// <summary>The maximum number of bytes that a log entry or a result needs per operation, excluding the key and value.</summary>
     private const int OperationBytes = 32;
 
     /// <summary>The size of a put or a delete in a transaction, in bytes.</summary>
@@ -18,8 +18,8 @@ internal sealed record RevisionEventBatch(long Number, List<Event> Events, long 
 
 /// <summary>Turns watch responses into whole revisions. A response may hold many revisions, and a fragment may end in the middle of one.</summary>
 /// <param name="after">The watch starts after this revision.</param>
-/// <param name="maxBytes">The size limit for a revision. A larger revision is reported as incomplete.</param>
-/// <param name="skips">Selects the keys to leave out; null for none.</param>
+/// <param name="maxBytes">The size limit for a revision. A revision that exceeds the size limit is reported as incomplete.</param>
+/// <param name="skips">Returns true for keys to leave out; null to keep all keys.</param>
 internal sealed class RevisionAssembler(long after, long maxBytes = long.MaxValue, Func<ReadOnlyMemory<byte>, bool>? skips = null)
 {
     private List<Event> _events = [];
@@ -48,7 +48,8 @@ internal sealed class RevisionAssembler(long after, long maxBytes = long.MaxValu
         List<RevisionEventBatch> complete = [];
         if (response.Events is not [_, ..] events)
         {
-            // A progress notification guarantees that all events up to its revision were sent. The response to a create request does not.
+            // A progress notification guarantees that all events up to its revision were sent. The response that confirms a new watch gives no guarantee about
+            // events.
             if (!response.Created && _number == 0 && response.Header?.Revision > Revision)
             {
                 complete.Add(new RevisionEventBatch(Revision = response.Header.Revision, []));

@@ -17,14 +17,16 @@ internal interface IRevisionFeed : IAsyncDisposable
     /// <summary>Waits until <see cref="Peek"/> returns a revision or throws.</summary>
     Task WaitAsync(CancellationToken cancellationToken);
 
-    /// <summary>Tells the feed that the store has reached a revision. The feed will advance to it, even if no watched key has changed.</summary>
+    /// <summary>Tells the feed that the store has reached a revision. The feed will advance to the expected revision, even if no watched key has
+    /// changed.</summary>
     void Expect(long revision);
 }
 
-/// <summary>Watches a range in the background. If the watch breaks, or stalls before an expected revision, it resumes on the next endpoint.</summary>
+/// <summary>Watches a range in the background. The feed resumes on the next endpoint if its watch breaks, or stalls before reaching an expected
+/// revision.</summary>
 internal sealed class RevisionFeed : IRevisionFeed
 {
-    /// <summary>The watch pauses while this many bytes are queued: enough to fill the next transactions.</summary>
+    /// <summary>The queue size at which the watch pauses. A full queue holds enough changes to fill the next transactions.</summary>
     private const long MaxQueuedBytes = 4 << 20;
 
     /// <summary>The memory that a queued revision needs besides its events, in bytes.</summary>
@@ -149,7 +151,7 @@ internal sealed class RevisionFeed : IRevisionFeed
         _store.CheckCluster(response.Header);
         if (response is { Canceled: true, CompactRevision: 0 })
         {
-            // The reason is a gRPC error as text. After Unauthenticated, the client logs in again.
+            // The reason is a gRPC error as text. After an Unauthenticated error, the client logs in again.
             string reason = response.CancelReason ?? "";
             bool Is(StatusCode code) => reason.Contains(code.ToString(), StringComparison.Ordinal);
             throw Is(StatusCode.Unauthenticated) ? new RpcException(new Status(StatusCode.Unauthenticated, reason)) : new EtcdException(
@@ -172,7 +174,8 @@ internal sealed class RevisionFeed : IRevisionFeed
         return response.CompactRevision == 0;
     }
 
-    /// <summary>Requests progress while the feed is behind. Cancels the watch if the member stops responding, as it does without a quorum.</summary>
+    /// <summary>Requests progress notifications until the feed reaches the expected revision. Cancels the watch if the member stops responding, as it does
+    /// without a quorum.</summary>
     private async Task MonitorAsync(IClientStreamWriter<WatchRequest> requests, CancellationTokenSource broken)
     {
         using PeriodicTimer ticks = new(ProgressPeriod);

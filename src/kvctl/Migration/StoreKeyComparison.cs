@@ -28,7 +28,7 @@ internal static class StoreKeyComparison
     private static async Task<KeyValue?> NextAsync(IAsyncEnumerator<KeyValue> items) => await items.MoveNextAsync() ? items.Current : null;
 }
 
-/// <summary>The same key in two stores. A side is null if that store lacks the key.</summary>
+/// <summary>The same key in two stores. Left or Right is null if the corresponding store lacks the key.</summary>
 internal readonly record struct ComparedKey(KeyValue? Left, KeyValue? Right)
 {
     public ReadOnlyMemory<byte> Key => (Left ?? Right)!.Key;

@@ -44,6 +44,6 @@ internal sealed record KeyDiff(List<RequestOp> Changes, byte[]? Rest)
 
     public static RequestOp Put(KeyValue item, long lease) => new() { RequestPut = new PutRequest { Key = item.Key, Value = item.Value, Lease = lease } };
 
-    /// <summary>True if the key sorts before the checkpoint keys. Listings omit those keys, so a range delete must not span them.</summary>
+    /// <summary>True if the key sorts before the checkpoint keys. Listings omit the checkpoint keys, so a range delete must not span them.</summary>
     private static bool PrecedesCheckpoints(ReadOnlyMemory<byte> key) => key.Span.SequenceCompareTo(MirrorKeys.Prefix) < 0;
 }

@@ -7,12 +7,13 @@ using RaftStore.Kvctl.Migration;
 namespace RaftStore.Kvctl.Mirroring;
 
 /// <summary>Manages placeholder leases, which replace the source's leases in the destination. A mirrored key must not expire on its own, even while the mirror
-/// is down. So the key gets a placeholder that never expires. The lease id records the original TTL, which starts to count down at promotion.</summary>
+/// is down. A key with a lease is therefore attached to a placeholder lease that never expires. The lease id records the original TTL, which starts to count
+/// down at promotion.</summary>
 /// <remarks>The source's lease ids cannot be reused, because they could collide with the destination's. The id of a placeholder has bit 62 set, then 28 bits of
 /// a hash of the prefix, then 34 bits of the TTL in seconds.</remarks>
 internal sealed class LeasePlaceholders(MirrorDestination destination, IEnumerable<long> ttls)
 {
-    /// <summary>A placeholder's own time to live in seconds: 282 years, a little less than the maximum.</summary>
+    /// <summary>The TTL that placeholder leases are granted with, in seconds: 282 years, a little less than the maximum TTL.</summary>
     private const long Forever = 8_900_000_000;
 
     private const int TtlBits = 34;
@@ -28,7 +29,7 @@ internal sealed class LeasePlaceholders(MirrorDestination destination, IEnumerab
     private readonly SortedSet<long> _ttls = [.. ttls];
     private readonly HashSet<long> _granted = [];
 
-    /// <summary>The TTLs that the placeholders represent, in seconds.</summary>
+    /// <summary>The rounded TTLs of the source's leases, in seconds. Each TTL has its own placeholder lease.</summary>
     public long[] Ttls => [.. _ttls];
 
     /// <summary>Grants a placeholder for the lease of each given source key.</summary>
@@ -66,7 +67,7 @@ internal sealed class LeasePlaceholders(MirrorDestination destination, IEnumerab
         {
             foreach (IGrouping<long, KeyValue> keys in page.Where(item => (item.Lease & ~TtlMask) == _tag).GroupBy(item => item.Lease))
             {
-                // A lease with a short TTL may expire before all pages are processed. In that case, grant a new lease.
+                // A lease with a short TTL may expire before all pages are processed. Replace an expired lease with a new one.
                 while (!leases.TryGetValue(keys.Key, out long lease) || !await TryMoveAsync(keys, lease, cancellationToken))
                 {
                     LeaseGrantRequest grant = new() { Ttl = keys.Key & TtlMask };

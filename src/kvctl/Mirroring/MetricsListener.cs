@@ -4,8 +4,8 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Mirroring;
 
-/// <summary>Responds to every HTTP request with the metrics. It uses raw TCP, because kvctl does not include ASP.NET Core. <see cref="HttpListener"/> is
-/// unsuitable: it cannot listen on IPv6, and rejects unknown host names.</summary>
+/// <summary>Responds to every HTTP request with the metrics. The listener uses raw TCP, because kvctl does not include ASP.NET Core. <see cref="HttpListener"/>
+/// is unsuitable: it cannot listen on IPv6, and rejects unknown host names.</summary>
 internal sealed class MetricsListener : IDisposable
 {
     /// <summary>The number of requests served at the same time.</summary>

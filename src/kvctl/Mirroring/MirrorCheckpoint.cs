@@ -8,7 +8,7 @@ internal enum MirrorState
     /// <summary>The next mirror may use any source, and may overwrite all keys under the prefix.</summary>
     Reset,
 
-    /// <summary>Only the keys before <see cref="MirrorCheckpoint.Cursor"/> equal the source.</summary>
+    /// <summary>The copy is in progress: only the keys before <see cref="MirrorCheckpoint.Cursor"/> match the source.</summary>
     Copying,
 
     /// <summary>All keys equal the source at <see cref="MirrorCheckpoint.Revision"/>.</summary>
@@ -21,8 +21,8 @@ internal enum MirrorState
     Promoted,
 }
 
-/// <summary>A mirror's progress. It is stored as JSON in the destination, and updated in each of the mirror's transactions.</summary>
-/// <remarks>Times are Unix milliseconds on the mirror's machine. They are used only to measure the lag.</remarks>
+/// <summary>A mirror's progress. The checkpoint is stored as JSON in the destination, and updated in each of the mirror's transactions.</summary>
+/// <remarks>Times are Unix milliseconds on the mirror's machine. The timestamps are used only to measure the lag.</remarks>
 internal sealed record MirrorCheckpoint
 {
     private const int CurrentFormat = 1;
@@ -55,15 +55,16 @@ internal sealed record MirrorCheckpoint
     /// <summary>Describes a foreign write, meaning a write to the destination's prefix that no mirror made; null if none was found.</summary>
     public string? ForeignWrite { get; init; }
 
-    /// <summary>The destination has every write that the source acknowledged before this time. During the initial copy: the copy's start time.</summary>
+    /// <summary>The destination has every write that the source acknowledged before this time. During the initial copy, this property holds the time when the
+    /// copy started.</summary>
     public long SyncedAtMs { get; init; }
 
-    /// <summary>The source's revision at <see cref="ProbedAtMs"/>.</summary>
+    /// <summary>The source's revision at the time of the last probe (<see cref="ProbedAtMs"/>).</summary>
     public long SourceRevision { get; init; }
 
     public long ProbedAtMs { get; init; }
 
-    /// <summary>The TTLs that the placeholder leases represent, in seconds; see <see cref="LeasePlaceholders"/>.</summary>
+    /// <summary>The rounded TTLs of the source's leases, in seconds. Each TTL has its own placeholder lease; see <see cref="LeasePlaceholders"/>.</summary>
     public required long[] Ttls { get; init; }
 
     /// <summary>The destination's revision at which this checkpoint was written; 0 for <see cref="None"/>.</summary>

@@ -7,7 +7,7 @@ using static System.FormattableString;
 
 namespace RaftStore.Kvctl.Mirroring;
 
-/// <summary><c>mirror</c>: continuously replicates a prefix to another cluster. Its subcommands show, verify, promote and reset the copy.</summary>
+/// <summary><c>mirror</c>: continuously replicates a prefix to another cluster. The subcommands show, verify, promote and reset the copy.</summary>
 internal sealed class MirrorCommand
 {
     private static readonly TimeSpan ReportPeriod = TimeSpan.FromSeconds(1);

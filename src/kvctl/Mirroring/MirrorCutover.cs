@@ -6,7 +6,7 @@ using RaftStore.Kvctl.Terminal;
 namespace RaftStore.Kvctl.Mirroring;
 
 /// <summary>The result of comparing a mirror with its source.</summary>
-/// <param name="Revision">The source's revision that was compared.</param>
+/// <param name="Revision">The source revision at which the keys were compared.</param>
 /// <param name="Examples">Describes the first differences.</param>
 internal sealed record MirrorComparison(long Revision, long Keys, long Different, List<string> Examples);
 
@@ -55,11 +55,12 @@ internal static class MirrorCutover
         }
     }
 
-    /// <summary>Compares the destination with the source at the checkpoint's revision. Both are read at fixed revisions, so clients and the mirror may keep
-    /// writing. After a promotion, the source's current revision is used, to reveal writes that were never mirrored.</summary>
-    /// <param name="isIdle">True if no client writes to the source's prefix. The source's current keys are read, so its history is not needed.</param>
+    /// <summary>Compares the destination with the source at the checkpoint's revision. Both clusters are read at fixed revisions, so clients and the mirror may
+    /// keep writing. After a promotion, the source's current revision is used, to reveal writes that were never mirrored.</summary>
+    /// <param name="isIdle">True if no client writes to the source's prefix. An idle source is read at its current revision, so the comparison needs no
+    /// history.</param>
     /// <exception cref="MirrorException">The copy is incomplete, or the checkpoint belongs to a different source cluster.</exception>
-    /// <exception cref="EtcdException">With <see cref="StatusCode.OutOfRange"/> if a revision being read was compacted.</exception>
+    /// <exception cref="EtcdException">A revision was compacted while it was being read (<see cref="StatusCode.OutOfRange"/>).</exception>
     public static async Task<MirrorComparison> CompareAsync(
         MirroredPrefix source, MirrorDestination destination, bool isIdle, CancellationToken cancellationToken)
     {
@@ -89,8 +90,8 @@ internal static class MirrorCutover
         return new MirrorComparison(revision, keys, different, examples);
     }
 
-    /// <summary>Waits for the mirror to catch up, and compares all keys. A watch verifies that the source's prefix does not change during this time or in the
-    /// next two seconds.</summary>
+    /// <summary>Waits for the mirror to catch up, and compares all keys. A watch verifies that the source's prefix stays unchanged during the wait, during the
+    /// comparison, and for two more seconds.</summary>
     /// <remarks>This method reads only the source's current keys, because a cluster that has reached its quota keeps no history.</remarks>
     /// <exception cref="MirrorException">The prefix has changed, or the source or the mirror is too slow.</exception>
     public static async Task<MirrorComparison> CompareIdleAsync(

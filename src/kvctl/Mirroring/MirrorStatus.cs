@@ -24,8 +24,8 @@ internal sealed record MirrorStatus(byte[] Prefix, MirrorCheckpoint Checkpoint, 
     /// <summary>The number of source revisions not mirrored yet, including revisions that change other prefixes; null if unknown.</summary>
     public long? LagRevisions => HasLag && NowMs - Checkpoint.ProbedAtMs <= MaxProbeAgeMs ? Math.Max(0, Checkpoint.SourceRevision - Checkpoint.Revision) : null;
 
-    /// <summary>The lag: every write older than this has been mirrored. The lag grows while the source is unreachable or the mirror is down, because the source
-    /// may still accept writes. Null if nothing is being mirrored.</summary>
+    /// <summary>The mirror's lag in seconds. Every write older than the lag has been mirrored. The lag grows while the source is unreachable or the mirror is
+    /// down, because the source may still accept writes. Null if nothing is being mirrored.</summary>
     public double? LagSeconds => HasLag ? Math.Max(0, NowMs - Checkpoint.SyncedAtMs) / 1000.0 : null;
 
     private bool HasLag => Checkpoint.State is MirrorState.Copying or MirrorState.Following;

@@ -14,7 +14,7 @@ internal abstract class MirroredPrefix(IEtcdClient store, byte[] prefix)
 
     public EtcdKeyRange Range { get; } = EtcdKeyRange.OfPrefix(prefix);
 
-    /// <summary>Reads the cluster's id and its current revision, linearizably. It needs permission only for the prefix.</summary>
+    /// <summary>Reads the cluster's id and its current revision, linearizably. The probe needs permission only for the prefix.</summary>
     public async Task<ResponseHeader> ProbeAsync(CancellationToken cancellationToken) =>
         (await store.CallAsync(EtcdMethods.Range, new RangeRequest { Key = Range.Key, CountOnly = true }, cancellationToken)).Header!;
 
@@ -23,7 +23,7 @@ internal abstract class MirroredPrefix(IEtcdClient store, byte[] prefix)
         KeyPager.ListAsync(store, request, cancellationToken).Where(item => !MirrorKeys.Contains(item.Key.Span));
 
     /// <summary>Watches the prefix.</summary>
-    /// <param name="maxBytes">The size limit for a revision. If a revision is larger, only its first change is kept.</param>
+    /// <param name="maxBytes">The size limit for a revision. If a revision exceeds the size limit, only its first change is kept.</param>
     public IRevisionFeed Watch(long after, long maxBytes) => store.Watch(Range, new RevisionAssembler(after, maxBytes, key => MirrorKeys.Contains(key.Span)));
 }
 
@@ -33,11 +33,11 @@ internal sealed class MirrorSource(IEtcdClient store, byte[] prefix) : MirroredP
 /// <summary>The destination of a mirror: the prefix and its checkpoint.</summary>
 internal sealed class MirrorDestination(IEtcdClient store, byte[] prefix) : MirroredPrefix(store, prefix)
 {
-    /// <summary>The maximum number of operations in one transaction. A transaction and its ancestors may have 128 in total. So a fan-out of 16 allows seven
-    /// levels of nesting, or 268 million operations.</summary>
+    /// <summary>The maximum number of operations in one transaction. A nested transaction and its enclosing transactions may have 128 operations in total. A
+    /// fan-out of 16 allows seven levels of nesting, or 268 million operations.</summary>
     private const int FanOut = 16;
 
-    /// <summary>The maximum number of attempts in <see cref="UpdateAsync"/>. The second attempt usually succeeds.</summary>
+    /// <summary>The maximum number of attempts in <see cref="UpdateAsync"/>. An update usually succeeds by the second attempt.</summary>
     private const int MaxAttempts = 20;
 
     private readonly byte[] _key = [.. MirrorKeys.Prefix, .. prefix];
@@ -65,11 +65,11 @@ internal sealed class MirrorDestination(IEtcdClient store, byte[] prefix) : Mirr
         return (checkpoint with { ModRevision = stored.ModRevision }, read.Header!);
     }
 
-    /// <summary>Atomically writes the checkpoint and applies the changes, if the stored checkpoint is unchanged since it was read. This condition makes a
-    /// duplicate or delayed request harmless.</summary>
-    /// <param name="next">The checkpoint to write. It must be derived from the last checkpoint read or written.</param>
+    /// <summary>Atomically writes the checkpoint and applies the changes, if the stored checkpoint is unchanged since it was read. Comparing the stored
+    /// checkpoint makes a duplicate or delayed request harmless.</summary>
+    /// <param name="next">The checkpoint to write. The new checkpoint must be derived from the last checkpoint read or written.</param>
     /// <returns>The new checkpoint.</returns>
-    /// <exception cref="EtcdException">With <see cref="StatusCode.Aborted"/> if the checkpoint was replaced, possibly by an earlier attempt of this call.
+    /// <exception cref="EtcdException">The stored checkpoint was replaced, possibly by an earlier attempt of this call (<see cref="StatusCode.Aborted"/>).
     /// </exception>
     public async Task<MirrorCheckpoint> CommitAsync(MirrorCheckpoint next, List<RequestOp> changes, CancellationToken cancellationToken)
     {
@@ -107,7 +107,8 @@ internal sealed class MirrorDestination(IEtcdClient store, byte[] prefix) : Mirr
             }
             catch (EtcdException e) when (e.Code == StatusCode.Aborted)
             {
-                // A busy mirror would win every race. Touch the checkpoint, so that the mirror's next transaction fails and the mirror backs off.
+                // A busy mirror would win every race to write the checkpoint. Touch the checkpoint, so that the mirror's next transaction fails and the mirror
+                // backs off.
                 TxnRequest touch = new()
                 {
                     Compare = [new Compare { Key = _key, Result = CompareResult.Greater, Target = CompareTarget.Version }],

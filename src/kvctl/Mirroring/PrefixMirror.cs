@@ -8,7 +8,7 @@ namespace RaftStore.Kvctl.Mirroring;
 
 /// <summary>The options of a mirror.</summary>
 /// <param name="Owner">An id that no other mirror process has.</param>
-/// <param name="AllowsSplit">True to split changes that exceed one transaction. The destination is then incomplete until it has caught up.</param>
+/// <param name="AllowsSplit">True to split changes that exceed one transaction. After a split, the destination is incomplete until it has caught up.</param>
 internal sealed record MirrorOptions(string Owner, bool AllowsSplit)
 {
     /// <summary>Revisions are merged into transactions of up to this many bytes. A large transaction delays the destination's other writes.</summary>
@@ -24,7 +24,7 @@ internal sealed record MirrorOptions(string Owner, bool AllowsSplit)
 }
 
 /// <summary>Continuously replicates a prefix to another cluster (ADR 36). Invariant: the keys before the checkpoint's cursor equal the source's keys at the
-/// checkpoint's revision. If there is no cursor, the invariant covers the whole prefix.</summary>
+/// checkpoint's revision. If the checkpoint has no cursor, the whole prefix equals the source at the checkpoint's revision.</summary>
 /// <remarks>After any error, the mirror discards its in-memory state and resumes from the stored checkpoint, as it does after a crash.</remarks>
 internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination destination, MirrorOptions options) : IAsyncDisposable
 {
@@ -34,15 +34,16 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
 
     private const string RaiseTheLimits = "Give the destination the source's limits, such as valueBytesMax, with kvctl settings";
 
-    /// <summary>The interval between probes of the source's revision. If the prefix is idle, the checkpoint is written at the same interval.</summary>
+    /// <summary>The interval between probes of the source's revision. If the prefix is idle, the checkpoint is written once per probe interval.</summary>
     private const long ProbePeriodMs = 1000;
 
-    /// <summary>The maximum number of probes kept until the mirror reaches their revisions. Dropping further probes only overstates the lag.</summary>
+    /// <summary>The maximum number of probes kept until the mirror reaches their revisions. Probes beyond the limit are dropped, which can only make the
+    /// reported lag too high.</summary>
     private const int MaxProbes = 3600;
 
     private static readonly TimeSpan IdleWait = TimeSpan.FromMilliseconds(250);
 
-    /// <summary>The pause after an error. It gives <see cref="MirrorDestination.UpdateAsync"/> time to write the checkpoint, even from another
+    /// <summary>The pause after an error. The pause gives <see cref="MirrorDestination.UpdateAsync"/> time to write the checkpoint, even from another
     /// region.</summary>
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
 
@@ -60,11 +61,11 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
     private volatile MirrorCheckpoint _checkpoint = MirrorCheckpoint.None;
     private bool _isOwner;
 
-    /// <summary>The last source revision processed. It is ahead of the checkpoint if the revisions in between changed no copied key.</summary>
+    /// <summary>The last source revision processed. The checkpoint's revision is lower if the latest revisions changed no copied key.</summary>
     private long _revision;
     private long _auditedRevision;
 
-    /// <summary>The stored checkpoint, with the latest probe of the source. Thread-safe.</summary>
+    /// <summary>The stored checkpoint, updated with the source revision from the latest probe. Thread-safe.</summary>
     public MirrorCheckpoint Status => (_checkpoint, _probe) is var (stored, probe) && probe.AtMs > stored.ProbedAtMs
         ? stored with { SourceRevision = probe.Revision, ProbedAtMs = probe.AtMs } : stored;
 
@@ -151,7 +152,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
         }
     }
 
-    /// <summary>Ends the watches. The next step reads the checkpoint again.</summary>
+    /// <summary>Ends the watches. The mirror's next step starts again from the stored checkpoint.</summary>
     public async ValueTask DisposeAsync()
     {
         await (_changes?.DisposeAsync() ?? default);
@@ -245,7 +246,8 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
         await ProbeAsync(changes, cancellationToken);
         if (!await AuditAsync(_audit!, cancellationToken))
         {
-            // Resync at the mirrored revision, not the current one. Later changes can still be replayed, and might not fit into one transaction.
+            // Resync at the mirrored revision, not the current one. The watch can still replay the newer changes, whereas a resync might not fit them into one
+            // transaction.
             await ResyncAsync(_revision, "the destination's history was compacted", hasLostAudit: true, cancellationToken);
             return true;
         }
@@ -303,7 +305,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
 
         return (batch, last, IsFull: false);
 
-        // If the watch has failed, first apply the revisions that it delivered. The next step reports the failure.
+        // If the watch has failed, first apply the revisions that it delivered. The mirror's next step reports the watch's failure.
         RevisionEventBatch? PeekUnlessFailed()
         {
             try
@@ -329,8 +331,10 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
         }
     }
 
-    /// <summary>Copies the next page of keys, as of the last revision processed. So even a long copy needs no old history.</summary>
-    /// <returns>False if that revision has been compacted. The watch will deliver a newer revision, or report the missing changes.</returns>
+    /// <summary>Copies the next page of keys, as of the last revision processed. Each page is read at a recent revision, so even a long copy needs no old
+    /// history.</summary>
+    /// <returns>False if the last revision processed has been compacted. After a compaction, the watch either delivers a newer revision or reports that changes
+    /// are missing.</returns>
     private async Task<bool> TryCopyPageAsync(byte[] cursor, CancellationToken cancellationToken)
     {
         EtcdKeyRange range = source.Range with { Key = cursor };
@@ -359,8 +363,9 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
         return true;
     }
 
-    /// <summary>Recovers from missed changes by applying the stores' difference in one transaction. If that is impossible, restarts the copy.</summary>
-    /// <param name="revision">The source's revision to continue from. If the source does not have it, the current revision is used.</param>
+    /// <summary>Recovers from missed changes by comparing both stores and applying all differences in one transaction. Restarts the copy if the differences
+    /// cannot be applied atomically.</summary>
+    /// <param name="revision">The source's revision to continue from. If the source does not have the requested revision, its current revision is used.</param>
     /// <param name="hasLostAudit">True to restart the check for foreign writes at the destination's current revision.</param>
     private async Task ResyncAsync(long revision, string reason, bool hasLostAudit, CancellationToken cancellationToken)
     {
@@ -405,7 +410,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
     private MirrorCheckpoint StartCopy(MirrorCheckpoint checkpoint) => checkpoint with { State = MirrorState.Copying, Cursor = source.Range.Key.ToArray() };
 
     /// <summary>Compares a range of the destination with the source's pages, which were read at one revision.</summary>
-    /// <exception cref="MirrorException">The copy is complete, but a key differs although it has not changed in the source.</exception>
+    /// <exception cref="MirrorException">The copy is complete, but a key differs between the clusters even though the source has not changed it.</exception>
     private Task<KeyDiff> DiffAsync(
         IAsyncEnumerable<List<KeyValue>> pages, long revision, EtcdKeyRange range, long maxBytes, CancellationToken cancellationToken)
     {
@@ -416,7 +421,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
             IAsyncEnumerable<KeyValue> copies = destination.ListAsync(range.ToRequest(), cancellationToken);
             await foreach (ComparedKey pair in StoreKeyComparison.PairAsync(ToCopiesAsync(pages, cancellationToken), copies, cancellationToken))
             {
-                // If the source lacks the key, assume that the key was deleted as late as the revision of the listing.
+                // If the source lacks the key, the time of the deletion is unknown, so assume the latest possible revision: that of the listing.
                 bool isUnchanged = _checkpoint.State == MirrorState.Following && (pair.Left?.ModRevision ?? revision) <= _revision;
                 yield return isUnchanged && !pair.HaveSameValue
                     ? throw await StopAtAsync(pair.Key, "or the source has lost writes", cancellationToken) : pair;
@@ -487,7 +492,7 @@ internal sealed class PrefixMirror(MirroredPrefix source, MirrorDestination dest
             _probing = ReadAsync(_checkpoint with { Revision = _revision }, NowMs);
         }
 
-        // A failed probe ends the watch. So throw its error only after all received changes have been applied.
+        // A failed probe ends the watch. Throw the probe's error only after all received changes have been applied.
         if (_probing is { IsCompleted: true } done && (done.IsCompletedSuccessfully || changes.Peek() is null))
         {
             _probing = null;

@@ -6,7 +6,7 @@ namespace RaftStore.Kvctl.Sessions;
 /// <summary>The status of one cluster, gathered from every endpoint and every member.</summary>
 internal sealed class ClusterView
 {
-    /// <summary>The timeout per node. It is short, so that one hanging node does not delay the whole table.</summary>
+    /// <summary>The timeout per node. The timeout is short, so that one hanging node does not delay the whole table.</summary>
     private static readonly TimeSpan NodeTimeout = TimeSpan.FromSeconds(2);
 
     private ClusterView(string? clusterId, ClusterStatus? cluster, IReadOnlyList<MemberRow> rows, IReadOnlyList<ForeignNode> foreignNodes)
@@ -152,7 +152,7 @@ internal sealed class ClusterView
             }
             catch (RaftStoreException)
             {
-                // Try the next node. If all fail, the table shows what each node reports about itself.
+                // Try the next node. If no node returns the member list, the table shows what each node reports about itself.
             }
         }
 
@@ -211,23 +211,23 @@ internal sealed class ClusterView
     }
 }
 
-/// <summary>A node that belongs to a cluster other than the one shown.</summary>
+/// <summary>A node that belongs to a different cluster than the one in the status table.</summary>
 internal sealed record ForeignNode(string Address, string ClusterId);
 
 /// <summary>One row of <c>status</c>.</summary>
 /// <param name="Name">The member's name; null for an endpoint that did not respond and belongs to no known member.</param>
-/// <param name="Endpoint">Its client address.</param>
+/// <param name="Endpoint">The member's client address.</param>
 /// <param name="Status">What the member reports; null if it did not respond.</param>
 /// <param name="Member">What the cluster reports about the member; null if unknown.</param>
-/// <param name="IsFromLeader">Whether <paramref name="Member"/> comes from the leader. Only the leader knows the health of the others.</param>
+/// <param name="IsFromLeader">Whether <paramref name="Member"/> comes from the leader. Only the leader knows the health of the other members.</param>
 /// <param name="Failure">Why the member did not respond; null if it responded or was not queried.</param>
 internal sealed record MemberRow(string? Name, Uri? Endpoint, NodeStatus? Status, ClusterMember? Member, bool IsFromLeader, RaftStoreException? Failure)
 {
-    /// <summary>The member's program version. For a member that is down, this is the last version known to its peers.</summary>
+    /// <summary>The member's program version. If the member is down, the version is the last one that its peers saw.</summary>
     public string? Version => Status?.Version ?? Member?.Version;
 
-    /// <summary>The newest rules version that the member supports; null if it is down or loading. Older builds do not report it, and support version
-    /// 1.</summary>
+    /// <summary>The newest rules version that the member supports; null if it is down or loading. Older builds report no rules version, and support only
+    /// version 1.</summary>
     public int? MaxRulesVersion => Status is { Role: not null, Revision: > 0 } ? Status.MaxRulesVersion ?? 1 : null;
 
     /// <summary>The role to display. A read replica is shown as "read replica", although its Raft role is learner.</summary>

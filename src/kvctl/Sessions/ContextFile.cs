@@ -112,7 +112,7 @@ internal sealed class ContextFile
     }
 
     /// <summary>Forgets the tokens for these nodes.</summary>
-    /// <returns>False if no token was saved for them.</returns>
+    /// <returns>False if no token was saved for any of the nodes.</returns>
     public bool RemoveTokens(IReadOnlyList<Uri> endpoints)
     {
         int before = Tokens.Count;

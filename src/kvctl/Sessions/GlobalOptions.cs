@@ -168,7 +168,7 @@ internal sealed class GlobalOptions
 }
 
 /// <summary>The cluster that a command talks to.</summary>
-/// <param name="Endpoints">Client addresses of its nodes.</param>
+/// <param name="Endpoints">The client addresses of the cluster's nodes.</param>
 /// <param name="IsExplicit">True if the user specified the endpoints. Some of the default endpoints usually have no node.</param>
 /// <param name="ClusterId">The expected cluster id; null to accept the cluster at the endpoints.</param>
 /// <param name="Context">The saved context that supplied the endpoints, or null.</param>

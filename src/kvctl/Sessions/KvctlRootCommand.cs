@@ -4,7 +4,7 @@ using RaftStore.Kvctl.Terminal;
 
 namespace RaftStore.Kvctl.Sessions;
 
-/// <summary>The root of the command tree. It holds what every <see cref="Session"/> needs: the global options and the standard streams.</summary>
+/// <summary>The root of the command tree. The root command holds what every <see cref="Session"/> needs: the global options and the standard streams.</summary>
 internal sealed class KvctlRootCommand : RootCommand
 {
     public KvctlRootCommand(CommandIo io)
@@ -15,7 +15,7 @@ internal sealed class KvctlRootCommand : RootCommand
         Io = io;
         Directives.Clear();
 
-        // Keys and paths begin with a slash. With these aliases, "put /h 1" would print the help, write nothing, and exit with 0.
+        // Keys and paths begin with a slash. With "/h" as an alias for help, "put /h 1" would print the help, write nothing, and exit with 0.
         HelpOption help = Options.OfType<HelpOption>().Single();
         help.Aliases.Remove("/h");
         help.Aliases.Remove("/?");
@@ -30,7 +30,8 @@ internal sealed class KvctlRootCommand : RootCommand
 /// <summary>Connects commands to sessions.</summary>
 internal static class CommandExtensions
 {
-    /// <summary>Runs <paramref name="run"/> in a <see cref="Session"/> when the command is invoked. Exceptions become a message and an exit code.</summary>
+    /// <summary>Sets the command's action: the <paramref name="run"/> callback executes in a <see cref="Session"/> when the command is invoked. Exceptions
+    /// become a message and an exit code.</summary>
     /// <param name="command">A command below a <see cref="KvctlRootCommand"/>.</param>
     /// <param name="isWrite">Whether the command may have changed the store if it is interrupted.</param>
     /// <param name="run">Returns the exit code.</param>

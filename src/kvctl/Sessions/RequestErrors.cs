@@ -6,7 +6,7 @@ namespace RaftStore.Kvctl.Sessions;
 /// <summary>Prints a failed request's outcome, its cause and a hint, and chooses the exit code.</summary>
 internal static class RequestErrors
 {
-    /// <summary>What to do if <see cref="IsCertificateExpired"/>.</summary>
+    /// <summary>The advice for an expired certificate; see <see cref="IsCertificateExpired"/>.</summary>
     public const string RenewCertificate = "The node's certificate or its CA has expired, or is not valid yet. Renew it, and check the clocks.";
 
     /// <summary>Server errors mention HTTP API parameters. This table translates those parameters to kvctl's options.</summary>

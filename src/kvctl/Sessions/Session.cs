@@ -79,7 +79,8 @@ internal sealed class Session : IDisposable
     /// <summary>Whether the command has begun to talk to the cluster.</summary>
     public bool HasClient => _client is not null;
 
-    /// <summary>Creates a client for a command line. It uses exactly the given endpoints, fails fast if nothing listens, and opens no session.</summary>
+    /// <summary>Creates a client for a command line. The client uses exactly the given endpoints, fails fast if nothing listens, and opens no
+    /// session.</summary>
     /// <exception cref="UsageException">The credentials are malformed.</exception>
     public RaftStoreClient Connect(Action<RaftStoreClientOptions> configure)
     {
@@ -124,7 +125,7 @@ internal sealed class Session : IDisposable
     }
 
     /// <summary>The bytes of an argument, exactly as the user typed it.</summary>
-    /// <remarks>The runtime replaces invalid UTF-8 with U+FFFD. Such text is refused, because it would name a different key.</remarks>
+    /// <remarks>The runtime replaces invalid UTF-8 with U+FFFD. An argument that contains U+FFFD is refused, because it would name a different key.</remarks>
     public static byte[] Utf8Bytes(string what, string text) => text.Contains('\uFFFD', StringComparison.Ordinal)
         ? throw new UsageException($"the {what} is not valid UTF-8")
         : Encoding.UTF8.GetBytes(text);

@@ -19,7 +19,7 @@ internal static class SnapshotCommand
         };
 
     /// <summary>Adds the options that describe a restored cluster's only member.</summary>
-    /// <returns>A function that reads those options.</returns>
+    /// <returns>A function that reads the restore options from a parsed command line.</returns>
     public static Func<ParseResult, RestoreTarget> AddRestoreOptions(Command command)
     {
         var data = new Option<string>("--data")

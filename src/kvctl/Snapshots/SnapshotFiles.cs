@@ -43,8 +43,9 @@ internal static class SnapshotFiles
     /// <summary>Writes the data directory of a new cluster, and prints how to start it.</summary>
     /// <param name="from">The id of the source cluster.</param>
     /// <param name="last">The source cluster's last known entry.</param>
-    /// <param name="lastRevision">The source cluster's last known revision. It may be higher than the restored store's revision.</param>
-    /// <param name="store">The restored state. The caller must not use it afterwards.</param>
+    /// <param name="lastRevision">The source cluster's last known revision. The source cluster may have reached a higher revision than the restored
+    /// store.</param>
+    /// <param name="store">The restored state. The caller must not use the store after this call.</param>
     public static int CreateCluster(Session session, RestoreTarget target, ClusterId from, EntryId last, long lastRevision, KvStore store)
     {
         KvView restored = store.Current;

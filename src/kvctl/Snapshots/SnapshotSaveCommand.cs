@@ -44,7 +44,7 @@ internal static class SnapshotSaveCommand
         }
     }
 
-    /// <summary>The file to replace. For a symbolic link, this is the link's target, so that the link is preserved.</summary>
+    /// <summary>The file to replace. A symbolic link is resolved to its target, so that the link itself is preserved.</summary>
     private static string Find(string file)
     {
         if (file == "-")

@@ -2,8 +2,7 @@ using System.ComponentModel;
 
 namespace RaftStore.Kvctl.Terminal;
 
-/// <summary>The process's standard output. Unlike the console's stream, it reports a broken pipe, as in
-/// <c>kvctl watch … | head</c>.</summary>
+/// <summary>The process's standard output. Unlike the console's stream, this stream reports a broken pipe, as in <c>kvctl watch … | head</c>.</summary>
 internal sealed partial class StandardOutput : Stream
 {
     private const int File = 1;

@@ -3,7 +3,7 @@ using Spectre.Console.Rendering;
 
 namespace RaftStore.Kvctl.Terminal;
 
-/// <summary>Prints tables. Spectre.Console fits them to a terminal; output to a file or pipe has every column, and one line per row.</summary>
+/// <summary>Prints tables. On a terminal, Spectre.Console fits a table to the width. Output to a file or pipe has every column, and one line per row.</summary>
 internal static class TablePrinter
 {
     private const string Indent = "  ";
@@ -45,7 +45,8 @@ internal static class TablePrinter
             table.AddRow(shown.Select(column => new Text(row[column])));
         }
 
-        // The border adds a margin on the right and blank lines around the table. Remove both, and shorten the horizontal line to the width of the cells.
+        // The border adds a margin on the right and blank lines around the table. Remove the margin and the blank lines, and shorten the horizontal line to the
+        // width of the cells.
         int width = Math.Max(terminalWidth, minWidth) + Indent.Length;
         var options = new RenderOptions(new Capabilities { Unicode = true }, new Size(width, cells.Length));
         string text = string.Concat(((IRenderable)table).Render(options, width).Select(segment => segment.Text));

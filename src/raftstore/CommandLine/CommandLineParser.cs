@@ -53,7 +53,7 @@ internal sealed class CommandLineParser
     /// <summary>Reads the arguments.</summary>
     /// <param name="values">Receives the settings by name.</param>
     /// <param name="output">Where <c>--help</c> and <c>--version</c> write.</param>
-    /// <returns>True if help or the version was requested and has been written. The server must then not start.</returns>
+    /// <returns>True if help or the version was requested and has been written. The server must not start after printing help or the version.</returns>
     /// <exception cref="SettingsException">An argument is unknown, has no value, or is given twice.</exception>
     public bool Parse(IReadOnlyList<string> arguments, List<(string Name, string Text)> values, TextWriter output)
     {

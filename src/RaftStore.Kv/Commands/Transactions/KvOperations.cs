@@ -8,7 +8,7 @@ public sealed class KvOperations
     /// <summary>The number of operations in this branch.</summary>
     public int Count => _commands.Count;
 
-    /// <summary>False if an operation had an empty or overlong key. That operation was not added.</summary>
+    /// <summary>False if an operation had an empty or overlong key. An operation with an invalid key is not added.</summary>
     public bool HasValidKeys { get; private set; } = true;
 
     /// <summary>The length of the longest value, in bytes.</summary>

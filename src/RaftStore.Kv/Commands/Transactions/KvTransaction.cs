@@ -12,7 +12,7 @@ namespace RaftStore.Kv.Commands.Transactions;
 ///     each operation: u32 length, then a put or a delete without a condition, a range delete, a read, or a transaction
 /// </code>
 /// </remarks>
-/// <param name="compares">The comparisons. All of them, including nested ones, see the state before the transaction.</param>
+/// <param name="compares">The comparisons. All comparisons, including nested ones, see the state before the transaction.</param>
 /// <param name="success">Executed if all comparisons hold, or if there are none.</param>
 /// <param name="failure">Executed if any comparison fails.</param>
 public sealed class KvTransaction(IReadOnlyList<KvCompare> compares, KvOperations success, KvOperations failure) : IKvCommand

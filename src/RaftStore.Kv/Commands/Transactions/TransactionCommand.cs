@@ -37,7 +37,8 @@ internal readonly ref struct TransactionCommand : ICommand<TransactionCommand>
 
     KvResult ICommand<TransactionCommand>.Apply(AppliedEntry entry)
     {
-        // Rules versions before 4 forbid large transactions and duplicate keys. Such an entry is still well-formed, so refuse it and keep the node running.
+        // Rules versions before 4 forbid large transactions and duplicate keys. A forbidden transaction is still a well-formed entry, so refuse it instead of
+        // stopping the node.
         if (entry.State.Rules < RulesVersion.V4 && _plan.CheckPlain() is not null)
         {
             return entry.Unchanged(KvStatus.RangeTooLarge);

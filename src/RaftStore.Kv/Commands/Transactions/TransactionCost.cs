@@ -19,7 +19,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     /// freed until the entry ends.</summary>
     private const long MaxPutBytes = 32 << 20;
 
-    /// <summary>The maximum overhead of a deferred read in a result, in bytes, on top of the encoded query.</summary>
+    /// <summary>The maximum number of bytes that a deferred read adds to a result, not counting the encoded query.</summary>
     private const int DeferredBytes = 64;
 
     private static readonly Comparer<byte[]> KeyOrder = Comparer<byte[]>.Create((left, right) => left.AsSpan().SequenceCompareTo(right));
@@ -27,7 +27,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     /// <summary>True before rules version 3, when the result holds all items inline and must be measured in advance.</summary>
     private readonly bool _measuresRanges = state is { Rules: < RulesVersion.V3 };
 
-    /// <summary>The keys put so far, and the bytes that each would add to a result. Filled only if range sizes are limited.</summary>
+    /// <summary>The keys put so far, and the bytes that each would add to a result. This list is filled only if range sizes are limited.</summary>
     private readonly List<(byte[] Key, long ResultBytes)> _puts = [];
 
     /// <summary>The ranges of the deletes seen so far.</summary>
@@ -36,7 +36,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     /// <summary>The target lease of each put that moves its key to another lease.</summary>
     private readonly List<long> _leased = [];
 
-    /// <summary>The number of keys in the ranges to compare, delete and return. Single-key operations do not count.</summary>
+    /// <summary>The number of keys in the ranges to compare, delete and return. Single-key operations are not included in this total.</summary>
     private long _rangeKeys;
     private long _resultBytes;
     private long _putBytes;
@@ -48,7 +48,7 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     /// <summary>After <see cref="Check"/>: why the transaction must be refused, or <see cref="KvStatus.Done"/>.</summary>
     internal KvStatus Status { get; private set; }
 
-    /// <summary>After <see cref="Check"/>: the quota of a prefix that refuses the transaction, or null.</summary>
+    /// <summary>After <see cref="Check"/>: the prefix quota that the transaction would exceed, or null.</summary>
     internal PrefixQuota? Exceeded { get; private set; }
 
     /// <summary>After <see cref="Check"/>: the budget for returning range items inline in the result.</summary>
@@ -95,14 +95,14 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
     private long CountCompared(TransactionPlan plan) => plan.Compares.Sum(compare => compare.Range is { } range ? store.Count(range, asOf) : 0)
         + plan.Success.Concat(plan.Failure).Sum(operation => operation.Nested is { } nested ? CountCompared(nested) : 0);
 
-    /// <summary>True if a put depends on the key's previous version. This is the case if the put keeps the value or the lease, or uses a single-key lease (such
-    /// a lease ends when its key changes).</summary>
+    /// <summary>True if a put depends on the key's previous version. A put needs the previous version to keep the key's value or lease. A put to a single-key
+    /// lease also depends on it, because such a lease ends when its key changes.</summary>
     private bool NeedsOldVersion(in PutCommand put) => put.KeepsValue || put.Lease.Kind == LeaseBindingKind.Kept
         || (put.Lease.Kind == LeaseBindingKind.Existing && state!.Leases.Find(put.Lease.Number) is { IsSingleKey: true });
 
     /// <summary>True if a put needs a key's previous version, but an earlier operation changes that key. Such a put cannot be checked in advance, because the
     /// checks see only the state before the transaction.</summary>
-    /// <param name="needed">The keys whose previous versions are needed by later puts. The method adds the keys for this branch's puts.</param>
+    /// <param name="needed">The keys whose previous versions are needed by later puts. The method adds the keys that this branch's puts need.</param>
     private bool ChangesNeededKey(TransactionBranch branch, SortedSet<byte[]> needed)
     {
         foreach ((ReadOnlyMemory<byte> command, TransactionBranch? nested) in Enumerable.Reverse(branch.Operations))
@@ -232,8 +232,8 @@ internal sealed class TransactionCost(VersionStore store, ChangeId asOf, KvLimit
         _rangeKeys += query.IsSimple ? Math.Min(limit, count) : count;
         if (_measuresRanges)
         {
-            // To get an upper bound, measure the range without the keys that the transaction has changed, and add its puts separately. Rules version 1 does not
-            // exclude the changed keys, and ignores KeysOnly.
+            // Compute an upper bound on the result's size: the keys in the range that the transaction has not changed, plus the transaction's puts. Under rules
+            // version 1, the measurement also counts the changed keys, and ignores KeysOnly.
             bool isV1 = state!.Rules < RulesVersion.V2;
             RangeSet? changed = !isV1 && query.Revision == 0 ? new([.. _deletes, .. seen.Select(put => KeyRange.Only(put.Key))]) : null;
             _resultBytes += seen.Sum(put => put.ResultBytes)

@@ -3,7 +3,8 @@ using Grpc.Net.Compression;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>gzip for gRPC requests. It limits the decompressed size of a message, because the memory budget counts only the compressed bytes.</summary>
+/// <summary>The gzip provider for gRPC requests. The decompressed size of a message is limited, because the memory budget counts only the compressed
+/// bytes.</summary>
 internal sealed class BoundedGzip(KvService store) : ICompressionProvider
 {
     /// <summary>etcd allows a gRPC message to exceed the request size limit by this many bytes.</summary>

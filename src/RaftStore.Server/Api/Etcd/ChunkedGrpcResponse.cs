@@ -6,7 +6,7 @@ using RaftStore.Server.Middleware;
 namespace RaftStore.Server.Api.Etcd;
 
 /// <summary>Sends one gRPC message in chunks, as fast as the client reads. The gRPC library would buffer the whole message outside the memory budget.</summary>
-/// <remarks>Protobuf allows fields in any order. So the serializer's output is sent first, followed by the message's
+/// <remarks>Protobuf allows fields in any order. The serializer's output is sent first, followed by the message's
 /// <see cref="DeferredKeyValueList"/>.</remarks>
 internal sealed class ChunkedGrpcResponse
 {
@@ -111,7 +111,7 @@ internal sealed class ChunkedGrpcResponse
         AddField(field, add);
     }
 
-    /// <summary>Adds a nested message. Its length prefix is filled in afterwards, once the length is known.</summary>
+    /// <summary>Adds a nested message. The message's length prefix is filled in afterwards, once the length is known.</summary>
     private void AddField(int field, Action addMessage)
     {
         (int position, long before) = (_parts.Count, _length);

@@ -10,7 +10,7 @@ namespace RaftStore.Server.Api.Etcd;
 /// Serializers see the placeholder as an empty list.</summary>
 internal sealed class DeferredKeyValueList : List<KeyValue>
 {
-    /// <summary>How many items to measure before yielding to other requests. This takes about as long as sending one chunk.</summary>
+    /// <summary>How many items to measure before yielding to other requests. Measuring this many items takes about as long as sending one chunk.</summary>
     private const int ItemsPerTimeSlice = 8192;
 
     private readonly RangeCursor _cursor;
@@ -25,8 +25,8 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
     /// <summary>The encoded length of the longest item, in bytes.</summary>
     public int LongestBytes { get; private set; }
 
-    /// <summary>Reads the items of a short range now. For a long range, computes their size and defers reading until the response is sent. Deferred items
-    /// require the reader to stay open until the request ends.</summary>
+    /// <summary>Reads the items of a range. A short range is read immediately. A long range is only measured, and its items are read while the response is
+    /// sent. Deferred items require the reader to stay open until the request ends.</summary>
     /// <returns>The items, and whether the query's limit excluded any items.</returns>
     public static async ValueTask<(List<KeyValue> Items, bool More)> ReadAsync(EtcdCall call, RangeCursor cursor, MemoryLimiter responses)
     {
@@ -62,7 +62,7 @@ internal sealed class DeferredKeyValueList : List<KeyValue>
 
     /// <summary>Writes a protobuf field's tag, followed by the field's numeric value or its length.</summary>
     /// <param name="field">The field number, which must be below 16.</param>
-    /// <returns>The rest of the span.</returns>
+    /// <returns>The part of <paramref name="target"/> after the written bytes.</returns>
     public static Span<byte> WriteField(Span<byte> target, int field, long number, bool isLength)
     {
         int length = 0;

@@ -17,7 +17,7 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Passwo
         AuthRevision = (ulong)(node.View?.Table<AuthView>().Revision ?? 0),
     });
 
-    /// <summary>Enables authentication. As in etcd, that requires a user named root.</summary>
+    /// <summary>Enables authentication. As in etcd, a user named root must exist first.</summary>
     public Task<HeaderResponse> EnableAsync(EtcdCall call, EmptyRequest request) => ChangeAsync(call, rules =>
         rules.FindUser(AuthRole.Root) is not { } root ? throw EtcdErrors.Precondition("root user does not exist")
         : !root.Roles.Contains(AuthRole.Root) ? throw EtcdErrors.Precondition("root user does not have root role")
@@ -192,7 +192,7 @@ internal sealed class EtcdAuthService(NodeService node, AuthService auth, Passwo
         };
     }
 
-    /// <param name="hashed">A bcrypt hash. If it is given, the password is ignored.</param>
+    /// <param name="hashed">A bcrypt hash. If a hash is given, the password is ignored.</param>
     private async Task<string> HashAsync(string? password, string? hashed)
     {
         (string? hash, Problem? unusable) = hashed is { Length: > 0 } ? PasswordHashing.ReadBcrypt(hashed)

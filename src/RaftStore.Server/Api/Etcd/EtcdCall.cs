@@ -8,6 +8,7 @@ internal readonly record struct EtcdCall(ServiceCallContext Service, Cancellatio
     /// <summary>The context for calls to the services. As in etcd, streams survive a password change, and calls wait for a leader.</summary>
     public ServiceCallContext Service { get; init; } = Service with { Caller = Service.Caller with { SurvivesPasswordChange = true }, WaitsForLeader = true };
 
-    /// <summary>The HTTP request, or null for an internal call. The response to an internal call must not contain <see cref="DeferredKeyValueList"/>.</summary>
+    /// <summary>The HTTP request, or null for an internal call. The response to an internal call must not contain a
+    /// <see cref="DeferredKeyValueList"/>.</summary>
     public HttpContext? Http { get; init; }
 }

@@ -48,7 +48,7 @@ internal sealed class EtcdErrorFormat : IErrorFormat
             ? OutcomeOf(new Status(code, Uri.UnescapeDataString(fields.GrpcMessage.ToString()))) : null;
     }
 
-    /// <summary>Writes an error of the JSON API. The error's trailers become headers, and its pushback also becomes <c>Retry-After</c>.</summary>
+    /// <summary>Writes an error of the JSON API. The error's trailers become headers, and the gRPC retry delay is also sent as <c>Retry-After</c>.</summary>
     public static void WriteJson(HttpResponse response, RpcException error)
     {
         if (!response.HasStarted && error.Trailers.GetValue(EtcdErrors.PushbackKey) is { } pushbackMs)
@@ -68,7 +68,8 @@ internal sealed class EtcdErrorFormat : IErrorFormat
         json.WriteNumber("code"u8, (int)status.StatusCode);
     });
 
-    /// <summary>Writes the error line that ends a failed stream. It has the fields of official etcd builds, plus <c>code</c> from Debian's build.</summary>
+    /// <summary>Writes the error line that ends a failed stream. The line has the fields that official etcd builds send, plus the <c>code</c> field that
+    /// Debian's build sends.</summary>
     public static void WriteStreamEnd(HttpResponse response, Status status) => WriteJson(response, status, json =>
     {
         int httpStatus = EtcdErrors.HttpStatus(status.StatusCode);

@@ -88,7 +88,7 @@ internal static class EtcdErrors
 
         if (type == ProblemType.PrefixQuotaReached)
         {
-            // etcd's clients do not retry this code. The message is not etcd's "database space exceeded", which would mean that the whole cluster is full.
+            // etcd's clients do not retry ResourceExhausted. Avoid etcd's message "database space exceeded", which would mean that the whole cluster is full.
             return new(Of(StatusCode.ResourceExhausted, problem.Detail).Status, new Metadata { Pushback(problem) });
         }
 

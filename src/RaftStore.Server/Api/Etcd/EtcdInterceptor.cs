@@ -3,7 +3,8 @@ using RaftStore.Kv;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>Performs the same checks as etcd's gRPC interceptors, for learners and for clients that require a leader. Also ends streams at shutdown.</summary>
+/// <summary>Performs the same checks as etcd's gRPC interceptors, for learners and for clients that require a leader. The interceptor also ends open streams at
+/// shutdown.</summary>
 internal sealed class EtcdInterceptor(NodeService node, ServerSettings settings)
 {
     /// <summary>Clients set this metadata key to <c>true</c> so that their calls fail while there is no leader.</summary>
@@ -15,8 +16,8 @@ internal sealed class EtcdInterceptor(NodeService node, ServerSettings settings)
     private readonly Lock _gate = new();
     private Task _leaderLost = Task.CompletedTask;
 
-    /// <summary>Checks a call when it begins. As in etcd, a learner serves only status calls and serializable reads. This does not apply to read replicas, or
-    /// to learners that will be promoted automatically.</summary>
+    /// <summary>Checks a call when it begins. As in etcd, a learner serves only status calls and serializable reads. Read replicas, and learners that will be
+    /// promoted automatically, are exempt from the restrictions on learners.</summary>
     public void Check(HttpContext context, object request)
     {
         if (request is not (EmptyRequest or RangeRequest { Serializable: true }) && node.Members is { } members && members.IsLearner(node.Id)

@@ -13,7 +13,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
     /// <summary>The maximum number of renewals in flight on one stream.</summary>
     private const int MaxRenewals = 1000;
 
-    /// <summary>The minimum TTL. It is 1.5 election timeouts, so that a lease does not expire during an election.</summary>
+    /// <summary>The minimum TTL is 1.5 election timeouts, so that a lease does not expire during an election.</summary>
     private long MinTtl => ((settings.MinElectionTimeoutMs * 3 / 2) + 999) / 1000;
 
     /// <summary>Grants a lease.</summary>
@@ -53,7 +53,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
         }
         catch (OperationCanceledException) when (!call.Cancelled.IsCancellationRequested)
         {
-            // A renewal failed. Its error is thrown below.
+            // A renewal failed, and its error is thrown below.
         }
         finally
         {
@@ -122,7 +122,7 @@ internal sealed class EtcdLeaseService(NodeService node, KvService store, LeaseS
 
     private async Task<LeaseKeepAliveResponse> RenewAsync(EtcdCall call, long id)
     {
-        // Create the header before renewing. Clients can then rely on the lease having existed at the header's revision.
+        // Create the header before renewing. This order guarantees to clients that the lease existed at the header's revision.
         ResponseHeader header = node.Header();
         ChangeOutcome outcome = await leases.RenewAsync(call.Service, id);
 

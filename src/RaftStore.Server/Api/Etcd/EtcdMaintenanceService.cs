@@ -12,10 +12,10 @@ using RaftStore.Services.Members;
 
 namespace RaftStore.Server.Api.Etcd;
 
-/// <summary>etcd's service <c>Maintenance</c>. Its responses describe this node.</summary>
+/// <summary>etcd's service <c>Maintenance</c>. The service's responses describe this node.</summary>
 internal sealed class EtcdMaintenanceService(NodeService node, KvService store, MemberService members, ServerSettings settings)
 {
-    /// <summary>The cluster version reported to clients. As in etcd, its patch number is 0.</summary>
+    /// <summary>The cluster version reported to clients. As in etcd, the cluster version's patch number is 0.</summary>
     public string ClusterVersion { get; } = $"{settings.EtcdVersion.ToString(2)}.0";
 
     private ulong Self => node.Id.Value;

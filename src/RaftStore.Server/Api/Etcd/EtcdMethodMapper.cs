@@ -22,7 +22,8 @@ internal sealed class EtcdMethodMapper(EtcdInterceptor interceptor, JsonGateway 
 
     /// <summary>Adds a method with one request and one response.</summary>
     /// <param name="jsonPaths">The method's paths in the JSON gateway, without the version prefix.</param>
-    /// <remarks>The method is mapped as a one-message stream. The wire format is the same, but the handler can wait for the client to read.</remarks>
+    /// <remarks>A unary method is mapped as a stream of one message. A one-message stream has the same wire format as a unary call, but lets the handler wait
+    /// for the client to read.</remarks>
     public EtcdMethod Unary<TRequest, TResponse>(
         Method<TRequest, TResponse> method, RequiredPermission permission, Func<EtcdCall, TRequest, Task<TResponse>> handler, params string[] jsonPaths)
         where TRequest : class, new()

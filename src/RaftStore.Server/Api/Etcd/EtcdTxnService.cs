@@ -7,7 +7,7 @@ namespace RaftStore.Server.Api.Etcd;
 /// <summary>Transactions: etcd's method <c>Txn</c>.</summary>
 internal sealed class EtcdTxnService(NodeService node, KvService store, MessageMemoryLimiter memory)
 {
-    /// <summary>How many bytes a comparison or an operation may grow when the request is encoded as a command.</summary>
+    /// <summary>The maximum number of bytes added to each comparison or operation when the request is encoded as a command.</summary>
     private const int PartOverheadBytes = 64;
 
     /// <summary>A mirror's transaction may exceed the size limit by 1/64 of the memory budget. Executing a transaction takes about ten times its size in

@@ -12,7 +12,7 @@ internal static class EtcdTxnValidator
         Comparer<ReadOnlyMemory<byte>>.Create((left, right) => left.Span.SequenceCompareTo(right.Span));
 
     /// <summary>Checks a transaction.</summary>
-    /// <returns>The number of its comparisons and operations, nested ones included.</returns>
+    /// <returns>The number of comparisons and operations in the transaction, including nested ones.</returns>
     /// <exception cref="Grpc.Core.RpcException">There are too many comparisons or operations, one is malformed, or two operations conflict.</exception>
     public static int Check(TxnRequest request)
     {
@@ -28,7 +28,8 @@ internal static class EtcdTxnValidator
         return total;
     }
 
-    /// <summary>A quick precheck. False if the branch is a single non-nested operation, or has only reads and puts of distinct keys.</summary>
+    /// <summary>Quickly rules out conflicts in common cases. A branch cannot conflict if it is a single non-nested operation, or if it only reads keys and puts
+    /// distinct keys.</summary>
     private static bool MayConflict(List<RequestOp> branch)
     {
         if (branch is [] or [{ RequestTxn: null }])
@@ -41,8 +42,8 @@ internal static class EtcdTxnValidator
             ? hashes.Add(XxHash3.HashToUInt64(put.Key.Span)) : operation.RequestRange is not null);
     }
 
-    /// <param name="maxParts">The maximum length of each of the compare, success and failure lists. A nested transaction gets this limit minus the length of
-    /// its parent's longest list.</param>
+    /// <param name="maxParts">The maximum length of each of the compare, success and failure lists. A nested transaction's limit is its parent's limit minus
+    /// the length of its parent's longest list.</param>
     private static int CheckParts(TxnRequest request, int maxParts)
     {
         (List<Compare> compares, List<RequestOp> success, List<RequestOp> failure) = (request.Compare ?? [], request.Success ?? [], request.Failure ?? []);
@@ -68,8 +69,8 @@ internal static class EtcdTxnValidator
     private static int KindsOf(RequestOp operation) => (operation.RequestRange is null ? 0 : 1) + (operation.RequestPut is null ? 0 : 1)
         + (operation.RequestDeleteRange is null ? 0 : 1) + (operation.RequestTxn is null ? 0 : 1);
 
-    /// <summary>Checks that a branch does not put a key twice, or both put and delete a key. Like etcd, the check ignores open-ended range deletes. It also
-    /// allows a put in one nested transaction followed by a delete in a later nested transaction.</summary>
+    /// <summary>Checks that a branch does not put a key twice, or both put and delete a key. Like etcd, the check ignores open-ended range deletes. The check
+    /// also allows a put in one nested transaction followed by a delete in a later nested transaction.</summary>
     /// <returns>The keys that the branch may put, and the ranges that it may delete.</returns>
     private static (SortedSet<ReadOnlyMemory<byte>> Puts, List<KeyRange> Deletes) CheckConflicts(List<RequestOp>? branch)
     {

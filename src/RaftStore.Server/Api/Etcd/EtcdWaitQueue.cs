@@ -21,12 +21,12 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
 
     private static readonly TimeSpan LeaveRetryDelay = TimeSpan.FromMilliseconds(500);
 
-    /// <summary>The keys of a queue.</summary>
+    /// <summary>The key range that holds the waiters of the named queue.</summary>
     public static KeyRange Under(ReadOnlyMemory<byte> name) => KeyRange.Prefix((byte[])[.. name.Span, (byte)'/']);
 
     /// <summary>Adds an idempotency key that is derived from the queue key. Calls with the same name and lease share one queue key, so one call may try to
-    /// delete it (<see cref="TryLeaveAsync"/>) while another pins it (<see cref="PinAsync"/>). Both writes use this idempotency key, so the store applies only
-    /// the first.</summary>
+    /// delete it (<see cref="TryLeaveAsync"/>) while another pins it (<see cref="PinAsync"/>). The delete and the pin use the same idempotency key, so the
+    /// store applies only the one that arrives first.</summary>
     private static ServiceCallContext Idempotent(EtcdCall call, KeyValue own) => call.Service with
     {
         Caller = Caller.Cluster,
@@ -83,8 +83,8 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
             }
             catch (Exception e) when (e is OperationCanceledException or RpcException or AccessDeniedException)
             {
-                // Delete the key of a cancelled or failed call, so that it does not block later waiters. This happens even if the caller has lost its write
-                // permission.
+                // Delete the key of a cancelled or failed call, so that it does not block later waiters. The key is deleted even if the caller has lost its
+                // write permission.
                 Func<Task<bool>> leave = () => TryLeaveAsync(Idempotent(call, own), Under(name), own, isCreator: entered.Succeeded);
                 _ = await leave() ? Task.CompletedTask : Task.Run(() => RetryLeaveAsync(leave), CancellationToken.None);
                 throw node.Stopping.IsCancellationRequested ? EtcdErrors.Stopped() : e;
@@ -148,8 +148,8 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
         && (refused.Type == ProblemType.KeyReused ? true : throw EtcdErrors.Of(refused));
 
     /// <summary>Deletes a failed call's key, unless the key is pinned.</summary>
-    /// <param name="isCreator">False if an earlier call created the key. In that case the key is not deleted if it is first in the queue, because the earlier
-    /// call may hold the lock.</param>
+    /// <param name="isCreator">False if an earlier call created the key. An earlier call's key is not deleted while it is first in the queue, because that call
+    /// may hold the lock.</param>
     /// <returns>False if the cluster did not respond.</returns>
     private async Task<bool> TryLeaveAsync(ServiceCallContext once, KeyRange queue, KeyValue own, bool isCreator)
     {
@@ -161,7 +161,8 @@ internal sealed class EtcdWaitQueue(NodeService node, KvService store, WatchServ
         ChangeOutcome left = await store.WriteAsync(once, new KvTransaction([isSame], isCreator ? delete : unlessOldest, new KvOperations()));
         if (left.Result.Status == KvStatus.TooManyKeys)
         {
-            // The store cannot record another idempotency key. Retry without it, but do not delete the first key in the queue, whose owner holds the lock.
+            // The store cannot record another idempotency key. Retry without an idempotency key, but do not delete the first key in the queue, whose owner
+            // holds the lock.
             await store.WriteAsync(once with { Guard = null }, new KvTransaction([isSame], unlessOldest, new KvOperations()));
         }
 

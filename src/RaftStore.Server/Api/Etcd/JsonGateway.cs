@@ -124,7 +124,7 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
         }
     }
 
-    /// <param name="head">A JSON object with at least one field. The list is appended as the object's last field.</param>
+    /// <param name="head">A JSON object with at least one field. The elements are appended to this object as its last field.</param>
     private static async Task WriteListAsync<T>(HttpResponse http, ReadOnlyMemory<byte> head, string name, IEnumerable<T> elements, Func<T, Task> write)
     {
         http.BodyWriter.Write(head.Span[..^1]);
@@ -143,7 +143,7 @@ internal sealed class JsonGateway(KvService store, BodyReader bodies, EtcdInterc
     }
 
     /// <summary>Reads the body. An empty body is a request without fields.</summary>
-    /// <returns>The messages (at least one), or an error. Both are null if this method has already written an error.</returns>
+    /// <returns>The messages (at least one), or an error. The messages and the error are both null if this method has already written an error.</returns>
     private async ValueTask<(List<T>? Messages, Problem? Problem)> ReadAsync<T>(HttpContext context, ApiRequest request, int maxCount)
         where T : new()
     {

@@ -10,7 +10,7 @@ namespace RaftStore.Server.Api.Etcd;
 /// are decoded, and long responses that the client has not read yet.</summary>
 internal sealed class MessageMemoryLimiter(MemoryBudget budget)
 {
-    /// <summary>Messages shorter than this are not charged. The limit on concurrent calls bounds their total size.</summary>
+    /// <summary>Messages shorter than this are not charged. The total size of uncharged messages is bounded by the limit on concurrent calls.</summary>
     public const int FreeBytes = 4 << 10;
 
     /// <summary>gRPC clients accept only messages below 2 GiB.</summary>
@@ -19,7 +19,8 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
     /// <summary>An item is up to this many times larger in JSON than in protobuf, because of base64 and field names.</summary>
     private const int JsonFactor = 2;
 
-    /// <summary>The bytes allocated for one comparison or operation, from decoding to the response. Its wire encoding can be as short as two bytes.</summary>
+    /// <summary>The bytes allocated for one comparison or operation, from decoding to the response. On the wire, a comparison or operation can be as short as
+    /// two bytes.</summary>
     private const int PartBytes = 512;
 
     /// <summary>A list of numbers or short strings is up to this many times larger after decoding.</summary>
@@ -41,7 +42,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
     public static long BytesForChunks(int longestItemBytes) => (2L * longestItemBytes) + (4 * ResponseMemoryLimiter.ChunkBytes);
 
     /// <summary>Charges a gRPC request to the budget while it arrives.</summary>
-    /// <param name="isPublic">True if the request may be unauthenticated. Such a request must be short and arrive quickly, so that unauthenticated clients
+    /// <param name="isPublic">True if the request may be unauthenticated. Unauthenticated requests must be short and arrive quickly, so that they
     /// cannot exhaust the memory budget.</param>
     public void LimitRequest(HttpContext context, bool isPublic = false)
     {
@@ -74,11 +75,12 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
         static bool HasLists(Type type) => type == typeof(WatchRequest) || type == typeof(MemberAddRequest) || type == typeof(MemberUpdateRequest);
     }
 
-    /// <summary>Like <see cref="LimitDecoding"/>, for a body of the JSON gateway. Keys and values are in base64, so each brace begins an object.</summary>
+    /// <summary>Like <see cref="LimitDecoding"/>, for a body of the JSON gateway. Counting opening braces counts the objects, because keys and values are in
+    /// base64 and contain no braces.</summary>
     /// <returns>Null, or the error to respond with.</returns>
     public Problem? CheckDecoding(ReadOnlySpan<byte> json) => (long)json.Count((byte)'{') * PartBytes > budget.Requests.MaxPermitBytes ? TooManyParts : null;
 
-    /// <summary>Charges the objects of a transaction to the budget.</summary>
+    /// <summary>Charges the memory for a transaction's comparisons and operations to the budget.</summary>
     /// <param name="parts">The number of comparisons and operations.</param>
     /// <returns>The permit; null if the transaction is small.</returns>
     /// <exception cref="RpcException">The transaction does not fit into the memory budget now.</exception>
@@ -88,7 +90,7 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
     /// <summary>Holds the memory for a response until the request ends.</summary>
     /// <param name="response">The response, which is not encoded yet.</param>
     /// <param name="isJson">True if the response is sent as JSON.</param>
-    /// <returns>True if the response is long.</returns>
+    /// <returns>True if the response is long enough to be charged to the budget.</returns>
     /// <exception cref="RpcException">The response does not fit into the memory budget now.</exception>
     public async ValueTask<bool> HoldAsync<T>(HttpContext context, T response, bool isJson)
     {
@@ -115,13 +117,13 @@ internal sealed class MessageMemoryLimiter(MemoryBudget budget)
     public async ValueTask<IDisposable?> HoldForWatchAsync(object owner, long bytes, CancellationToken cancellationToken) => bytes <= FreeBytes
         ? null : await budget.Responses.AcquireAsync(owner, Math.Min(bytes, budget.Responses.MaxPermitBytes), Timeout.InfiniteTimeSpan, cancellationToken);
 
-    /// <summary>Charges memory per connection, so that one connection cannot starve the others. A very large permit is charged to its request instead, and only
-    /// one request at a time may hold such permits.</summary>
+    /// <summary>Charges memory per connection, so that one connection cannot starve the others. A very large reservation is charged to the request instead of
+    /// the connection. Only one request at a time may hold very large reservations.</summary>
     private static MemoryLimiter.Permit Acquire(MemoryLimiter memory, HttpContext context, long bytes) =>
         memory.TryAcquire(bytes > memory.CapacityBytes / 4 ? context : ResponseMemoryLimiter.OwnerOf(context), bytes)
         ?? throw EtcdErrors.TooManyRequests(NoMemory);
 
-    /// <summary>True if the call changed the store. If so, any error must tell the client that the write was applied.</summary>
+    /// <summary>True if the call changed the store. After a write, any error must tell the client that the write was applied.</summary>
     private static bool HasWritten(object? response) => response is DeleteRangeResponse or PutResponse
         || (response is TxnResponse { Responses: { } parts }
             && parts.Exists(part => part.ResponsePut is not null || part.ResponseDeleteRange is not null || HasWritten(part.ResponseTxn)));

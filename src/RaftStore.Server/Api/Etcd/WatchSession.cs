@@ -26,7 +26,7 @@ internal sealed class WatchSession(
     /// <summary>The maximum number of compacted watch ids to remember. Some clients never cancel a compacted watch.</summary>
     private const int MaxCompacted = 10_000;
 
-    /// <summary>How long the stream of an unauthenticated client stays open. Such a client cannot create watches.</summary>
+    /// <summary>How long the stream of an unauthenticated client stays open. An unauthenticated client cannot create watches.</summary>
     private static readonly TimeSpan UnauthenticatedLifetime = TimeSpan.FromSeconds(8);
 
     private static readonly TimeSpan LongTime = TimeSpan.FromHours(1);
@@ -68,7 +68,7 @@ internal sealed class WatchSession(
         }
         catch (OperationCanceledException) when (_failure is not null)
         {
-            // A watch has ended the stream. Its error is thrown below.
+            // A failed watch has ended the stream, and the watch's error is thrown below.
         }
 
         _failure?.Throw();
@@ -152,8 +152,8 @@ internal sealed class WatchSession(
         }
     }
 
-    /// <summary>Opens a watch. By default, the watch starts after all acknowledged writes. If no quorum is reachable, it starts at this node's local revision,
-    /// as in etcd.</summary>
+    /// <summary>Opens a watch. By default, the watch starts after all acknowledged writes. If no quorum is reachable, the watch starts at this node's local
+    /// revision, as in etcd.</summary>
     private async Task<(WatchStream?, Problem?)> OpenAsync(WatchQuery query, long startRevision)
     {
         long after = startRevision - 1;
@@ -275,7 +275,7 @@ internal sealed class WatchSession(
         }
         catch (Exception failure)
         {
-            // End the stream. Otherwise the client would assume that its keys have not changed.
+            // End the stream, so that the client does not assume that its keys have not changed.
             _failure = ExceptionDispatchInfo.Capture(failure);
             await _end.CancelAsync();
         }
@@ -340,7 +340,7 @@ internal sealed class WatchSession(
 
     /// <summary>Sends a response under the lock.</summary>
     /// <param name="watch">The watch that the response belongs to. If the watch has ended, nothing is sent.</param>
-    /// <param name="bytes">The size of the response in the connection's buffer. This memory is held until the client has read the response.</param>
+    /// <param name="bytes">The size of the response in the connection's buffer. The buffer's memory is held until the client has read the response.</param>
     private async Task SendAsync(WatchResponse response, EtcdWatcher? watch = null, long bytes = 0)
     {
         await _sendLock.WaitAsync(watch?.Ended ?? _end.Token);

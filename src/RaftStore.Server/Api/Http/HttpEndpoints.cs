@@ -9,7 +9,7 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Http;
 
-/// <summary>The endpoints of the HTTP API. To add one, write a class with its handler and map it here. The default node state is
+/// <summary>The endpoints of the HTTP API. To add an endpoint, write a class with its handler and map it here. The default node state is
 /// <see cref="RequiredNodeState.Serving"/>.</summary>
 internal static class HttpEndpoints
 {

@@ -82,7 +82,7 @@ internal static class JsonBody
     public static string Truncate(string text) => text.Length <= 64 ? text : string.Concat(text.AsSpan(0, 64), "…");
 
     /// <summary>Decodes a key or value of a parsed body from base64, in place.</summary>
-    /// <returns>False if it is not base64.</returns>
+    /// <returns>False if the bytes are not valid base64.</returns>
     public static bool TryDecodeBase64(ref ReadOnlyMemory<byte> bytes)
     {
         bool isValid = Base64.DecodeFromUtf8InPlace(MemoryMarshal.AsMemory(bytes).Span, out int length) == OperationStatus.Done;
@@ -201,7 +201,8 @@ internal static class JsonBody
         }
     }
 
-    /// <summary>Reads a key or value as UTF-8 bytes, without decoding base64. The field that selects the encoding may come later in the body.</summary>
+    /// <summary>Reads a key or value as UTF-8 bytes, without decoding base64. Decoding must wait, because the field that selects the encoding may come later in
+    /// the body.</summary>
     private sealed class UndecodedBytesConverter : JsonConverter<ReadOnlyMemory<byte>>
     {
         public override ReadOnlyMemory<byte> Read(ref Utf8JsonReader reader, Type typeToConvert, JsonSerializerOptions options)

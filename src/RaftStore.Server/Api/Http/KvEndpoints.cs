@@ -7,7 +7,7 @@ namespace RaftStore.Server.Api.Http;
 /// <summary><c>/v1/kv</c>: parses a request and passes it on as a read, list or write.</summary>
 internal sealed class KvEndpoints
 {
-    /// <summary>How many request objects the pool keeps. This is roughly the expected number of concurrent requests.</summary>
+    /// <summary>How many request objects the pool keeps. The pool's size is roughly the expected number of concurrent requests.</summary>
     private const int MaxPooledRequests = 1024;
 
     private readonly KvReadHandler _reads;

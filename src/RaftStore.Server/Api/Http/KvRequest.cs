@@ -95,8 +95,8 @@ internal sealed class KvRequest(BodyBuffer body, Action<KvRequest>? returnToPool
     public KeyRange Range => Prefix is { Length: > 0 } prefix
         ? KeyRange.Prefix(prefix) : new KeyRange(Start ?? [], End is null ? null : (ReadOnlyMemory<byte>?)End);
 
-    /// <summary>Returns a buffer to decode the key into. <see cref="SetKeyLength"/> sets the key's length.</summary>
-    /// <param name="encodedLength">The length of the encoded key. Decoding never makes it longer.</param>
+    /// <summary>Returns a buffer to decode the key into. Call <see cref="SetKeyLength"/> after decoding the key.</summary>
+    /// <param name="encodedLength">The length of the encoded key. The decoded key is never longer than the encoded key.</param>
     public Span<byte> KeyBuffer(int encodedLength)
     {
         if (encodedLength > _key.Length)

@@ -9,7 +9,8 @@ namespace RaftStore.Server.Api.Http;
 /// <summary><c>/v1/quotas</c>: lists, sets and deletes the quotas of prefixes.</summary>
 internal sealed class QuotaEndpoints(KvService store, BodyReader bodies, CommonHeaders common)
 {
-    /// <summary>The highest limit, as for the setting <c>quotaBytes</c>. JavaScript can represent it exactly.</summary>
+    /// <summary>The maximum quota, which is also the maximum of the setting <c>quotaBytes</c>. A JavaScript number can represent every allowed quota
+    /// exactly.</summary>
     private const long MaxLimit = 1L << 50;
 
     /// <summary>Handles <c>GET</c>. An administrator sees every quota. A tenant sees a quota only if it may read or write the entire prefix.</summary>

@@ -7,8 +7,8 @@ namespace RaftStore.Server.Api.Http;
 /// <summary>Writes JSON directly into a response, without intermediate objects, strings or copies.</summary>
 internal static class RawJsonWriter
 {
-    /// <summary>How many bytes are written at a time. The value is a multiple of three, so that base64 pads only the last slice. It is small, because one
-    /// escaped slice stays in memory while a slow client reads.</summary>
+    /// <summary>How many bytes are written at a time. The slice size is a multiple of three, so that base64 pads only the last slice. Slices are small, because
+    /// one escaped slice stays in memory while a slow client reads.</summary>
     private const int SliceBytes = 12 << 10;
 
     /// <summary>The maximum length of one byte after JSON escaping, as in <c>\u0000</c>.</summary>

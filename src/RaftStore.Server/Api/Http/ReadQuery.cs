@@ -10,7 +10,7 @@ namespace RaftStore.Server.Api.Http;
 internal readonly record struct ReadQuery(bool IsStale, bool WantsKeys, bool Utf8, int? Limit)
 {
     /// <summary>Parses a query.</summary>
-    /// <param name="showsKeys">True if the response can list keys, like the response for a single lease.</param>
+    /// <param name="showsKeys">True if the response can include keys, for example the keys attached to a lease.</param>
     /// <param name="hasList">True if the response has a list that <c>limit</c> can shorten.</param>
     /// <returns>The error, or null.</returns>
     public static Problem? Parse(RequestTarget target, bool showsKeys, out ReadQuery parsed, bool hasList = false)

@@ -20,13 +20,13 @@ internal sealed class BoltTreeBuilder(BoltPageWriter pages, BoltTreeBuilder.Bolt
     /// <summary>The kind of value that a level's keys point to.</summary>
     internal enum BoltElementKind
     {
-        /// <summary>Values of a bucket.</summary>
+        /// <summary>The keys point to the values of a bucket.</summary>
         Values,
 
-        /// <summary>Buckets, which the file's root page lists.</summary>
+        /// <summary>The keys point to buckets, as in the file's root page.</summary>
         Buckets,
 
-        /// <summary>Pages of the level below.</summary>
+        /// <summary>The keys point to pages of the next lower level.</summary>
         Pages,
     }
 
@@ -48,7 +48,8 @@ internal sealed class BoltTreeBuilder(BoltPageWriter pages, BoltTreeBuilder.Bolt
 
     private void Add(BoltPageElement element)
     {
-        // bbolt crashes when it deletes a key under a branch that has only one child. So carry one child over, to give the next page at least two.
+        // bbolt crashes when it deletes a key under a branch that has only one child. Move one child to the next page, so that the next page has at least two
+        // children.
         int count = content == BoltElementKind.Pages ? _elements.Count - 1 : _elements.Count;
         if (count > 0 && _bytes + element.Bytes > BoltPageWriter.BodyBytes)
         {

@@ -9,13 +9,13 @@ namespace RaftStore.Server.Api.Etcd.Backups;
 internal static class EtcdDatabase
 {
     /// <summary>Writes the file lazily, one key per enumeration step, so that the caller can wait for the receiver between steps.</summary>
-    /// <returns>For each step, the number of pages written so far.</returns>
+    /// <returns>A sequence that yields, after each step, the number of pages written so far.</returns>
     public static IEnumerable<long> WriteInSteps(KvReader reader, IBufferWriter<byte> target)
     {
         KvView view = reader.View;
         (string, IEnumerable<Row>)[] buckets = [("key", Keys(reader.ItemsByRevision())), ("lease", Leases(view)), ("meta", Compaction(view.Revision))];
 
-        // The file header contains the page count, and the stream cannot seek. So a first pass only counts the pages.
+        // The file header contains the page count, and the stream cannot seek. The pages are therefore counted in a first pass, whose output is discarded.
         ArrayBufferWriter<byte> discarded = new();
         BoltPageWriter counted = new(discarded);
         foreach (long _ in Write(buckets, counted, pageCount: 0))

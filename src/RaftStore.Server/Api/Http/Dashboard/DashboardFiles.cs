@@ -5,7 +5,7 @@ using RaftStore.Server.Middleware;
 
 namespace RaftStore.Server.Api.Http.Dashboard;
 
-/// <summary><c>/ui/</c>: the dashboard's files, which are embedded in this assembly. They hold no data, so anybody may read them.</summary>
+/// <summary><c>/ui/</c>: the dashboard's files, which are embedded in this assembly. The files contain no stored data, so anybody may read them.</summary>
 internal sealed class DashboardFiles(CommonHeaders common)
 {
     /// <summary>Allows only this node's own files and API. The Trusted Types directives stop scripts from inserting strings as HTML.</summary>

@@ -8,8 +8,8 @@ namespace RaftStore.Server.Api.Http.Dashboard;
 
 /// <summary><c>/ui/proxy/MEMBER/PATH</c>: forwards a request about one member to that member's client URL, so that the browser needs to reach only one node.
 /// Fault injection does not apply to proxied requests. Thread-safe.</summary>
-/// <remarks>The proxy has no permissions of its own. It passes on the caller's <c>Authorization</c> header. It presents this node's peer certificate
-/// only if the client port requires a certificate. The member grants no permissions for that certificate.</remarks>
+/// <remarks>The proxy has no permissions of its own. The caller's <c>Authorization</c> header is forwarded to the member. The proxy presents this node's peer
+/// certificate only if the client port requires a certificate. The member grants no permissions for the peer certificate.</remarks>
 internal sealed class MemberProxy(NodeService node, Authorizer permissions, BodyReader bodies, CommonHeaders common, ServerSettings settings) : IDisposable
 {
     private const string Prefix = "/ui/proxy/";
@@ -42,14 +42,14 @@ internal sealed class MemberProxy(NodeService node, Authorizer permissions, Body
             return new Problem(ProblemType.MemberNotFound, "No member has this id. GET /v1/cluster lists the members.");
         }
 
-        // Credentials that arrived over TLS must not continue in plain text.
+        // Credentials that arrived over TLS must not be forwarded in plain text.
         if (!Uri.TryCreate($"{member.ClientAddress}/{path}", UriKind.Absolute, out Uri? url)
             || !(url.Scheme == Uri.UriSchemeHttps || (url.Scheme == Uri.UriSchemeHttp && settings.Tls is null)))
         {
             return Unreachable($"{member.Name} has not published a usable client URL. Check its --advertise.");
         }
 
-        // A client certificate cannot be forwarded. Fail here with a clear error; the member would only report missing credentials.
+        // A client certificate cannot be forwarded. Fail here with a clear error, because the target member would only report missing credentials.
         string? credentials = context.Request.Headers.Authorization is [{ Length: > 0 } given] ? given : null;
         if (credentials is null && settings.Tls is not null && (permissions.Rules is not { IsEnabled: false } || permissions.CheckCaughtUp() is not null))
         {
@@ -113,8 +113,8 @@ internal sealed class MemberProxy(NodeService node, Authorizer permissions, Body
         }
     }
 
-    /// <summary>Returns the HTTP client, which is recreated when the peer certificates change. Like <c>--join</c>, it trusts the CAs of <c>--peer-tls-ca</c> if
-    /// that flag is set, and the system's CAs otherwise.</summary>
+    /// <summary>Returns the HTTP client, which is recreated when the peer certificates change. Like <c>--join</c>, the HTTP client trusts the CAs of
+    /// <c>--peer-tls-ca</c> if that flag is set, and the system's CAs otherwise.</summary>
     private HttpClient CurrentClient()
     {
         TlsCredentials? certificates = node.PeerCertificates?.Current;

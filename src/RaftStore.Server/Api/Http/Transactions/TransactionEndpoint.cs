@@ -58,7 +58,7 @@ internal sealed class TransactionEndpoint(KvService store, BodyReader bodies, Co
             problem = OutcomeMapper.Of(lost);
         }
 
-        // An ordinary error would wrongly tell the client that nothing was written.
+        // If the transaction may have written, an ordinary error would wrongly tell the client that nothing was written.
         return problem is null || onlyReads ? problem : OutcomeMapper.OfResult(outcome.Result.LimitTo(0));
     }
 }

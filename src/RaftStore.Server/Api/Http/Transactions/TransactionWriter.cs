@@ -101,7 +101,8 @@ internal sealed class TransactionWriter(HttpResponse response, bool isUtf8, KvRe
         }
     }
 
-    /// <summary>The items that a delete removed. A single key's item is in the result itself. A range's items are in the result's parts.</summary>
+    /// <summary>The items that a delete removed. A single-key delete returns its item in <c>Previous</c>, and a range delete returns its items in
+    /// <c>Parts</c>.</summary>
     private static IEnumerable<KvItem> ItemsOf(KvResult result) => result.Previous is { } one ? [one] : result.Parts.Select(part => part.Previous!.Value);
 
     private async ValueTask<bool> WriteItemsAsync(IEnumerable<KvItem> items)

@@ -47,7 +47,8 @@ internal sealed class WatchEndpoint(NodeService host, WatchService watches, Body
                 await stream.ReadAsync(messages, progress, host.Stopping);
                 if (messages.Count == 0 && stream.ResumeAt == 0 && stream.IsStalled)
                 {
-                    // This node receives no changes, so end the stream. Sending a progress event would keep the client from trying another node.
+                    // This node receives no changes, so end the stream. Progress events would keep the client on this stalled node instead of letting it try
+                    // another.
                     break;
                 }
             }

@@ -20,10 +20,11 @@ internal sealed class WatchWriter(PipeWriter writer, WatchStream stream)
 
     private static readonly StreamPipeWriterOptions LeaveOpen = new(leaveOpen: true);
 
-    /// <summary>Set when the server has to wait for the client. Cleared when the client has caught up.</summary>
+    /// <summary>True from when the server has to wait for the client until the client has caught up.</summary>
     private bool _isSlow;
 
-    /// <summary>Sends the messages that the watch has just read. If there are none, sends a progress event or reports that the watch has ended.</summary>
+    /// <summary>Sends the messages that the watch has just read. If there are no messages, sends a progress event or reports that the watch has
+    /// ended.</summary>
     /// <returns>False if the watch has ended, or the client has disconnected.</returns>
     public async ValueTask<bool> SendAsync(List<WatchMessage> messages, CancellationToken cancellationToken)
     {
