@@ -104,6 +104,8 @@ internal sealed class FairQueue
         }
     }
 
+    /// <summary>Of equally short queues, the first one is chosen. A connection with one request at a time thus stays in the queue that was charged for its
+    /// earlier requests.</summary>
     private FlowQueue ShortestQueue(int connection)
     {
         FlowQueue? shortest = null;
@@ -111,7 +113,7 @@ internal sealed class FairQueue
         for (int i = 0; i < HandSize; i++, hand >>= QueueBits)
         {
             FlowQueue queue = CollectionsMarshal.GetValueRefOrAddDefault(_queues, (int)(hand % (1 << QueueBits)), out _) ??= new FlowQueue();
-            shortest = shortest is null || (queue.Cost, queue.Finish).CompareTo((shortest.Cost, shortest.Finish)) < 0 ? queue : shortest;
+            shortest = shortest is null || queue.Cost < shortest.Cost ? queue : shortest;
         }
 
         return shortest!;

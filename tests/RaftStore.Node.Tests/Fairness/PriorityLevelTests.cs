@@ -126,6 +126,38 @@ public sealed class PriorityLevelTests
     }
 
     [Fact]
+    public void ShortScan_BesideOneLongScanOnEachOfManyConnections_IsServedNext()
+    {
+        const long SliceUs = 5000;
+        using LevelHarness harness = new(AdaptiveLimit.Fixed(1));
+        for (int i = 0; i < 100; i++)
+        {
+            Scan(i);
+        }
+
+        // The cost of a scan is known after its first slices.
+        harness.RunFor(3 * 100 * SliceUs);
+        int served = 0;
+        for (int connection = 1000; connection < 1100; connection++)
+        {
+            long deadlineUs = harness.NowUs + (3 * SliceUs);
+            Slice(connection).OnCompleted(() => served += harness.NowUs <= deadlineUs ? 1 : 0);
+            harness.RunFor(10 * SliceUs);
+        }
+
+        // A few connections share their first queue with a scan.
+        Assert.InRange(served, 90, 100);
+
+        QueuedRequest Slice(int connection) => new(harness.Level, new("shared", connection), cost: 1) { TimePerCost = TimeSpan.FromMicroseconds(50) };
+
+        void Scan(int connection) => Slice(connection).OnCompleted(() =>
+        {
+            harness.Spend(SliceUs);
+            Scan(connection);
+        });
+    }
+
+    [Fact]
     public void FullQueue_NewcomerArrives_RejectsTheGreedyClient()
     {
         using LevelHarness harness = new(AdaptiveLimit.Fixed(1), maxWaiting: 100);
